@@ -82,7 +82,7 @@ function Tools({ state }: { state: Cluster }) {
           Log out <span class="wide-only">{session.user}</span>
         </Button>
       )}
-      {session?.has_users && !hasLogin() && <Button onClick={showLogin}>Log in</Button>}
+      {session?.has_users && !hasLogin() && <Button onClick={() => showLogin()}>Log in</Button>}
     </div>
   );
 }
@@ -185,7 +185,7 @@ export function App() {
   useEffect(() => {
     document.title = `${title} · Quorate`;
   }, [title]);
-  if (state.needsLogin) return <Login />;
+  if (state.needsLogin) return <Login reason={state.loginReason} />;
   return (
     <>
       <header class="top">

@@ -3,9 +3,9 @@
 import { useLayoutEffect, useRef } from "preact/hooks";
 import { logIn } from "./state/cluster";
 import { useAction } from "./state/poll";
-import { Button, Failure, Form } from "./ui/widgets";
+import { Button, Failure, Form, Notice } from "./ui/widgets";
 
-export function Login() {
+export function Login({ reason }: { reason?: string }) {
   const user = useRef<HTMLInputElement>(null);
   const password = useRef<HTMLInputElement>(null);
   const { busy, error, run } = useAction();
@@ -17,6 +17,7 @@ export function Login() {
         <img src="console/icon.svg" alt="" width={40} height={40} />
         <h1>Log in to Quorate</h1>
         <p class="muted">Cluster at {location.host}</p>
+        {reason && <Notice tone="warn">{reason}</Notice>}
         <label class="field">
           <span>User</span>
           <input ref={user} type="text" autocomplete="username" autocapitalize="off" required />

@@ -11,6 +11,7 @@ import {
   toPercent,
 } from "../src/api/bytes";
 import { splitWords } from "../src/views/commands/words";
+import { parseSearch, searchText } from "../src/views/keys/search_text";
 
 /** `samples` are random bytes, in base64. */
 export function bytesRoundTrip(samples: string[]): void {
@@ -33,4 +34,17 @@ export function bytesRoundTrip(samples: string[]): void {
   ]);
   assert.throws(() => splitWords("SET name O'Brien"), /column 11 is not closed/);
   assert.throws(() => splitWords('GET "a"b'), /column 7 must be followed by a space/);
+}
+
+/** The search field shows each search as a text that gives the same search again. */
+export function searchesRoundTrip(): void {
+  const pieces = String.raw`a é * ? [ ] ^ - \ \\ \* \[ \] \x00 \xff \x2a \x2d \x5c x41`.split(" ");
+  for (const a of pieces) {
+    for (const b of pieces) {
+      for (const c of pieces) {
+        const wanted = parseSearch(a + b + c);
+        assert.deepEqual(parseSearch(searchText(wanted)), wanted, a + b + c);
+      }
+    }
+  }
 }

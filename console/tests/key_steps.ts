@@ -43,7 +43,7 @@ export async function browse(steps: string[]): Promise<string[]> {
     await current().locator(".keys .prefix").getByText(step, { exact: true }).click();
     await current().waitForFunction(
       (wanted) => document.querySelector<HTMLInputElement>(".search input")?.value === wanted,
-      step,
+      step.replace(/[*?[]/g, "\\$&"),
     );
   }
   return allPages(".search", ".keys a");
@@ -123,4 +123,28 @@ export function policyRefusesMarkup(): Promise<string> {
       return (error as Error).name;
     }
   });
+}
+
+export async function findElements({ key, text }: { key: string; text: string }): Promise<string[]> {
+  await select(key);
+  await current().getByRole("textbox", { name: /^Find/ }).fill(text);
+  const answered = current().waitForResponse((one) => one.request().postData()?.includes("MATCH") ?? false);
+  await button("Find").click();
+  await answered;
+  return allPages(".detail", "tbody td:first-child .data");
+}
+
+/** Types at the start of the open dialog's value. Returns how often a large value was decoded. */
+export async function conversionsWhileTyping(text: string): Promise<number> {
+  await current().locator("dialog textarea").press("Control+Home");
+  await current().evaluate(() => {
+    const decode = window.atob.bind(window);
+    document.body.dataset.conversions = "";
+    window.atob = (data) => {
+      if (data.length > 50_000) document.body.dataset.conversions += ".";
+      return decode(data);
+    };
+  });
+  await current().keyboard.type(text);
+  return current().evaluate(() => document.body.dataset.conversions?.length ?? -1);
 }

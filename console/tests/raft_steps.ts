@@ -189,3 +189,15 @@ export async function replayByKeyboard(): Promise<void> {
   await use("Pause");
   await sees(":focus", "Play");
 }
+
+/** In a window of that width, every entry of the logs lies beside its row's name. */
+export async function logFits(width: number): Promise<void> {
+  await current().setViewportSize({ width, height: LAPTOP.height });
+  await current().waitForFunction(() => {
+    const [name, ...entries] = [...document.querySelectorAll(".logs tbody tr:first-child > *")].map(
+      (cell) => cell.getBoundingClientRect(),
+    );
+    return name && entries.length > 1 && entries.every(({ left }) => left >= name.right - 1);
+  });
+  await current().setViewportSize(LAPTOP);
+}

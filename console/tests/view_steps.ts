@@ -215,3 +215,42 @@ export async function pretend(status: object): Promise<void> {
     await route.fulfill({ json: status });
   });
 }
+
+export async function stopPretending(): Promise<void> {
+  await current().unroute("**/status");
+}
+
+/** On a phone, the button is large enough for a finger, and shows without scrolling sideways. */
+export async function isInReachOnPhone(name: string): Promise<void> {
+  await current().setViewportSize(PHONE);
+  const box = await button(name).boundingBox();
+  await current().setViewportSize(LAPTOP);
+  assert(box && box.x + box.width <= PHONE.width && box.height >= 44, JSON.stringify(box));
+}
+
+type Recorder = { claims: Set<string>; note: () => void };
+
+/** From now on, notes each headline that the page shows, and each failover that it advises. */
+export async function recordClaims(): Promise<void> {
+  await current().evaluate(() => {
+    const claims = new Set<string>();
+    const note = () => {
+      claims.add(document.querySelector(".tools .badge")?.textContent ?? "");
+      const text = document.querySelector("main")?.textContent ?? "";
+      for (const [advice] of text.matchAll(/recover zone (east|west)/g)) claims.add(advice);
+    };
+    Object.assign(window, { claims, note } satisfies Recorder);
+    new MutationObserver(note).observe(document.body, { childList: true, characterData: true, subtree: true });
+  });
+}
+
+/** What was noted since the last call, and what the page shows now. */
+export function takeClaims(): Promise<string[]> {
+  return current().evaluate(() => {
+    const { claims, note } = window as unknown as Recorder;
+    note();
+    const taken = [...claims];
+    claims.clear();
+    return taken;
+  });
+}

@@ -56,6 +56,8 @@ enum request_flag {
     /* SET in a leaderless keyspace: instead of OK, the reply is the number of values replaced, as
      * for DEL. */
     REQUEST_SAY_REPLACED = 1 << 13,
+    /* A read in a Raft keyspace: it is no use of its key, for eviction or for statistics. */
+    REQUEST_OBSERVES = REQUEST_SAY_REPLACED,
     /* GET, SET, DEL, APPEND or INCRBY of one key in a Raft keyspace: runs only if the key's version
      * matches `b`, which is a version, VERSION_NONE or VERSION_ANY. Otherwise the reply is nil. */
     REQUEST_IF_VERSION = 1 << 16,

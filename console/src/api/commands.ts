@@ -27,16 +27,16 @@ export function isError(reply: Reply | undefined): reply is { error: string } {
   return typeof reply === "object" && reply !== null && "error" in reply;
 }
 
-/** One reply for each command; errors are replies. */
+/** One reply for each command; errors are replies. Reads change no statistic, and no key's heat. */
 export async function tryCommands(target: Target, commands: Command[]): Promise<Reply[]> {
   const query = new URLSearchParams({
+    observe: "1",
     ...(target.level && { level: target.level }),
     ...(commands.some(([name]) => name === "Q.WITH") && { allow: "server" }),
   });
-  const route = query.size > 0 ? `commands?${query}` : "commands";
   const { results } = await requestJson<{ results: Reply[] }>(
     target.base,
-    keyspacePath(target.keyspace, route),
+    keyspacePath(target.keyspace, `commands?${query}`),
     { json: commands, timeoutMs: target.timeoutMs ?? COMMANDS_TIMEOUT_MS },
   );
   return results;

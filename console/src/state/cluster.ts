@@ -1,7 +1,14 @@
 // The connection to the cluster: who is logged in, which node is asked, and what it says.
 // When that node stops answering, another member takes its place, but none that a recovery has left out.
 
-import { ApiError, basicAuthorization, messageOf, requestJson, setLogin } from "../api/http";
+import {
+  ApiError,
+  basicAuthorization,
+  hasLogin,
+  messageOf,
+  requestJson,
+  setLogin,
+} from "../api/http";
 import type { NodeStatus, Session, Status } from "../api/types";
 import { isAbandoned, succeeds } from "./lineage";
 import { repeat } from "./poll";
@@ -14,6 +21,7 @@ export interface Member extends NodeStatus {
 
 export interface Cluster {
   needsLogin: boolean;
+  loginReason?: string; // Why the page has ended a session.
   session?: Session;
   status?: Status;
   members: Member[];
@@ -108,6 +116,13 @@ async function askAny(): Promise<Partial<Cluster>> {
   }
 }
 
+function whyLoginIsNeeded(): string | undefined {
+  if (hasLogin()) {
+    return "Your login is no longer accepted: the password has changed, or the user is off or deleted.";
+  }
+  return cluster.value.session && "The cluster needs a login now.";
+}
+
 async function poll(isStopped: () => boolean): Promise<void> {
   try {
     const answer = await askAny();
@@ -129,7 +144,7 @@ async function poll(isStopped: () => boolean): Promise<void> {
   } catch (error) {
     if (isStopped()) return;
     sessionAt = 0;
-    if (error instanceof ApiError && error.status === 401) showLogin();
+    if (error instanceof ApiError && error.status === 401) showLogin(whyLoginIsNeeded());
     else cluster.update({ error: messageOf(error) });
   }
 }
@@ -148,10 +163,16 @@ export function newRequestId(): string {
   return `${Date.now() + clockSkewMs}-${name.join("")}`;
 }
 
-export function showLogin(): void {
+export function showLogin(loginReason?: string): void {
   stop();
   setLogin(null);
-  cluster.update({ needsLogin: true, session: undefined, status: undefined, error: undefined });
+  cluster.update({
+    needsLogin: true,
+    loginReason,
+    session: undefined,
+    status: undefined,
+    error: undefined,
+  });
 }
 
 export async function logIn(user: string, password: string): Promise<void> {

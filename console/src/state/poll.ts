@@ -1,13 +1,14 @@
 // Loading and polling. A hidden tab sends nothing, and a request is never overtaken by the next.
 
 import { useEffect, useRef, useState } from "preact/hooks";
-import { messageOf, requestJson } from "../api/http";
+import { ApiError, messageOf, requestJson } from "../api/http";
 import type { Member } from "./cluster";
 
 /** With both `data` and `error`, the data are stale. With neither, they are loading. */
 export interface Loaded<T> {
   data?: T;
   error?: string;
+  isForbidden?: boolean; // The error is that the user lacks a permission.
   at?: number; // When `data` arrived.
 }
 
@@ -31,9 +32,12 @@ export function repeat(
 
 async function attempt<T>(load: () => Promise<T>): Promise<Loaded<T>> {
   try {
-    return { data: await load(), error: undefined, at: Date.now() };
+    return { data: await load(), error: undefined, isForbidden: false, at: Date.now() };
   } catch (error) {
-    return { error: messageOf(error) };
+    return {
+      error: messageOf(error),
+      isForbidden: error instanceof ApiError && error.status === 403,
+    };
   }
 }
 

@@ -651,7 +651,10 @@ int machine_read(struct machine *machine, const struct request *request, struct 
     if (!machine_admits(machine, request, reply)) {
         return Q_OK;
     }
+    struct accesses *accesses = machine->accesses;
+    machine->accesses = (request->flags & REQUEST_OBSERVES) != 0 ? NULL : accesses;
     const int err = machine_operate(machine, request, reply);
+    machine->accesses = accesses;
     if (err != Q_OK && err != METER_WAITS) {
         buf_chop_to(reply, before);
         reply_error(reply, "ERR", "storage: %s", err_text(err));

@@ -37,6 +37,7 @@
     X(FORCE, false, "force", "force")                                                              \
     X(LOCATE_KEY, false, "for", "locate-for")                                                      \
     X(COMMANDS_ALLOW, false, "allow", "commands-allow")                                            \
+    X(COMMANDS_OBSERVE, false, "observe", "commands-observe")                                      \
     X(CUT_PAGE, false, "page", "cut-page")                                                         \
     X(CUT_FROM, false, "from", "cut-from")                                                         \
     X(CUT_TO, false, "to", "cut-to")                                                               \

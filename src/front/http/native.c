@@ -131,7 +131,7 @@ static const struct http_route routes[] = {
     {HTTP_METHOD_GET, HTTP_NEED_KEYS, "/v1/cluster/keyspaces/{name}/changes", http_changes_read,
      CHANGES},
     {HTTP_METHOD_POST, HTTP_NEED_KEYS, "/v1/cluster/keyspaces/{name}/commands", http_commands_post,
-     BODY | HTTP_TAKES(LEVEL) | HTTP_TAKES(COMMANDS_ALLOW)},
+     BODY | HTTP_TAKES(LEVEL) | HTTP_TAKES(COMMANDS_ALLOW) | HTTP_TAKES(COMMANDS_OBSERVE)},
     {HTTP_METHOD_GET, HTTP_NEED_KEYS, "/v1/cluster/keyspaces/{name}/copy", http_inspect_copy,
      HTTP_TAKES(ID) | HTTP_TAKES(LOCATE_KEY)},
     {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/keyspaces/{name}/forecast",

@@ -110,8 +110,8 @@ uint64_t http_note_time(const struct http_session *http,
 {
     const struct front *front = http->session->front;
     const struct cluster_keyspace *keyspace = node_keyspace(front->node->ctx, request->keyspace);
-    if (keyspace == NULL) {
-        return 0; /* The keyspace was dropped meanwhile. */
+    if (keyspace == NULL || request->op == OP_INSPECT) {
+        return 0; /* The keyspace was dropped meanwhile, or the request is a diagnosis. */
     }
     return metrics_answered(front->metrics, request->op,
                             request_level_named(keyspace, request->level), began_us);

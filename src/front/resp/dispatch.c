@@ -624,7 +624,8 @@ static void begin_command(const struct call *call)
     resp->skip_this = resp->skip_next;
     resp->skip_next = false;
     resp->served++;
-    resp->session->front->commands_processed++;
+    resp->session->front->commands_processed +=
+        !resp->session->listener->observes || !resp_is_uncounted(resp, call->command);
     if (call->command == NULL) {
         return;
     }

@@ -154,13 +154,19 @@ void monitors_show_trace(const struct slot *slot, struct bytes trace)
 
 /* ---- counts ---- */
 
+bool resp_is_uncounted(const struct resp_session *resp, const struct command *command)
+{
+    return resp->session->listener->observes && command != NULL &&
+           (command->flags & COMMAND_READONLY) != 0;
+}
+
 void resp_count_printed(const struct resp_session *resp,
                         const struct command *command,
                         uint64_t began_us,
                         struct bytes printed)
 {
     struct metrics *metrics = resp->session->front->metrics;
-    if (metrics == NULL) {
+    if (metrics == NULL || resp_is_uncounted(resp, command)) {
         return;
     }
     const bool is_error = printed.size > 1 && printed.data[0] == '-';
@@ -196,6 +202,9 @@ void resp_count_answered(const struct slot *slot, struct bytes reply)
 {
     struct session *session = slot->resp->session;
     struct metrics *metrics = session->front->metrics;
+    if (resp_is_uncounted(slot->resp, slot->command)) {
+        return;
+    }
     const uint64_t took_us =
         metrics_answered(metrics, slot->node_request.request.op, slot->level, slot->began_us);
     slow_command_answered(slot, took_us);

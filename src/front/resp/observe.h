@@ -24,5 +24,7 @@ void resp_count_printed(const struct resp_session *resp,
                         struct bytes printed);
 /* Counts and times a command that the node has answered. `reply` is encoded as in db/reply.h. */
 void resp_count_answered(const struct slot *slot, struct bytes reply);
+/* Whether the command is a read that no statistic may count. `command` may be NULL. */
+bool resp_is_uncounted(const struct resp_session *resp, const struct command *command);
 
 #endif

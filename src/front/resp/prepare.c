@@ -179,6 +179,11 @@ static bool parse_arguments(struct call *call, const struct call_scope *scope)
         return false;
     }
     call->adapt = parse.adapt;
+    if (session->listener->observes && !op_writes(call->request.op) &&
+        call->keyspace->engine == CLUSTER_ENGINE_RAFT &&
+        scope->cluster_version >= CLUSTER_VERSION_8) {
+        call->request.flags |= REQUEST_OBSERVES;
+    }
     if (parse.reads_any_key && !keyspace_has_several_shards(call->keyspace)) {
         keyspace_note_cross_slot(session->front->node->router, call->keyspace->id);
     }

@@ -79,9 +79,10 @@ struct front_listener {
     const struct front_listener *master;
     bool ignores_trailing;  /* trailing-options=off. */
     bool shows_two_masters; /* See CLUSTER_LENT_SLOT. */
-    bool names_redis;       /* hello=redis. */
-    uint16_t unix_mode;     /* Permissions of the Unix socket. */
-    const char *unix_path;  /* The Unix socket. Borrowed; NULL = none. */
+    bool observes;      /* Reads count in no statistic: ?observe= of the HTTP route for commands. */
+    bool names_redis;   /* hello=redis. */
+    uint16_t unix_mode; /* Permissions of the Unix socket. */
+    const char *unix_path; /* The Unix socket. Borrowed; NULL = none. */
     /* Counters since startup. */
     uint64_t requests;  /* Handed to the node. */
     uint64_t forwarded; /* Requests that were forwarded to another node. */

@@ -9,7 +9,7 @@ import { type ByNode, fresh, useEach, useLoad, useLoadEach } from "../../state/p
 import { href } from "../../state/route";
 import { compareNodes, nodeName, nodeTitle, shardNoun, shardTitle } from "../../state/terms";
 import { capitalize, NONE, plural, time } from "../../ui/format";
-import { Badge, Card, Data, Failure } from "../../ui/widgets";
+import { Badge, Card, Data, Empty, Failure } from "../../ui/widgets";
 import type { KeyProps } from "./context";
 import { type Copy, type Holdings, inspect, loadHoldings } from "./own_copy";
 
@@ -128,6 +128,13 @@ export function Copies(props: KeyProps & { members: Member[] }) {
     (b.version ?? "").localeCompare(a.version ?? "", "en", { numeric: true }),
   );
   const agree = known.every((copy) => isSame(copy, newest));
+  if (asked.isForbidden) {
+    return (
+      <Card title="Replicas">
+        <Empty title="No permission">This user may not read the key.</Empty>
+      </Card>
+    );
+  }
   return (
     <Card
       title="Replicas"

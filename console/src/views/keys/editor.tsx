@@ -21,11 +21,13 @@ export function Editor(props: {
 }) {
   const { labels, initial = "" } = props;
   const [first = ""] = labels;
-  const isBinary = needsEscapes(initial, MULTILINE.includes(first));
-  const [usesEscapes, setUsesEscapes] = useState(isBinary);
-  const [texts, setTexts] = useState<Record<string, string>>({
-    [first]: isBinary || typeof initial !== "string" ? toEscaped(initial, true) : initial,
-  });
+  // Functions, because a large value must not be converted again at each keystroke.
+  const [usesEscapes, setUsesEscapes] = useState(() =>
+    needsEscapes(initial, MULTILINE.includes(first)),
+  );
+  const [texts, setTexts] = useState<Record<string, string>>(() => ({
+    [first]: usesEscapes || typeof initial !== "string" ? toEscaped(initial, true) : initial,
+  }));
   const switching = useAction();
   const read = (label: string) =>
     usesEscapes ? fromEscaped(texts[label] ?? "") : (texts[label] ?? "");

@@ -2,16 +2,18 @@
 
 import { Fragment } from "preact";
 import { useMemo, useState } from "preact/hooks";
-import { type Bytes, display, toPercent } from "../../api/bytes";
+import { type Bytes, display, fromPercent, toPercent } from "../../api/bytes";
 import { type Command, type Reply, runCommand } from "../../api/commands";
 import { useLoad } from "../../state/poll";
 import { Dialog } from "../../ui/dialog";
 import { indentJson } from "../../ui/json";
-import { Await, Button, Data, Empty, Pager, Table } from "../../ui/widgets";
+import { Await, Button, Data, Empty, Form, Pager, Table, TextField } from "../../ui/widgets";
 import { CHANGED, type Condition, useWrite } from "./conditional";
 import type { KeyProps } from "./context";
 import { Editor } from "./editor";
-import type { Collection, Row } from "./types";
+import { patternOf } from "./prefixes";
+import { parseSearch } from "./search_text";
+import { type Collection, findRows, PAGE_SIZE, type Row } from "./types";
 
 const CELL_LIMIT = 300;
 
@@ -136,18 +138,28 @@ export function Elements(props: KeyProps & { collection: Collection; length?: nu
   const [cursors, setCursors] = useState<string[]>([]); // Of the pages after the first.
   const [change, setChange] = useState<Change>();
   const cursor = cursors.at(-1) ?? "0";
+  const [typed, setTyped] = useState("");
+  const [pattern, setPattern] = useState<string>(); // Percent-encoded.
+  const find = () => {
+    const { prefix, match } = parseSearch(typed);
+    setPattern(prefix === undefined ? match : patternOf(prefix));
+    setCursors([]);
+  };
+  const isLarge = (props.length ?? 0) > PAGE_SIZE || pattern !== undefined;
   const page = useLoad(
-    "elements",
+    `elements ${pattern}`,
     async () => ({
       cursor,
-      ...collection.parse(
-        await runCommand<Reply[]>(scope.reads, ...collection.read(name, cursor)),
-        cursor,
-      ),
+      ...(pattern === undefined
+        ? collection.parse(
+            await runCommand<Reply[]>(scope.reads, ...collection.read(name, cursor)),
+            cursor,
+          )
+        : await findRows(scope.reads, collection, name, fromPercent(pattern), cursor)),
     }),
     {
       revision: `${cursor} ${props.length} ${scope.revision} ${scope.reads.base} ${scope.reads.level}`,
-      intervalMs: 5000,
+      intervalMs: pattern === undefined ? 5000 : 0,
     },
   );
   const next = page.data?.next;
@@ -162,10 +174,23 @@ export function Elements(props: KeyProps & { collection: Collection; length?: nu
   );
   return (
     <>
+      {collection.scanCommand && isLarge && (
+        <Form class="toolbar" onSubmit={find}>
+          <TextField
+            label={`Find ${collection.unit[1]}`}
+            value={typed}
+            placeholder="prefix or pattern"
+            onInput={setTyped}
+          />
+          <Button submits>Find</Button>
+        </Form>
+      )}
       <Await of={page}>
         {({ rows }) =>
           rows.length === 0 ? (
-            <Empty title={`No ${collection.unit[1]} on this page`} />
+            <Empty title={`No ${collection.unit[1]} on this page`}>
+              {pattern !== undefined && next !== undefined && "Next searches further."}
+            </Empty>
           ) : (
             <div class="elements">
               <Table

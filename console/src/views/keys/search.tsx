@@ -1,7 +1,7 @@
 // The list of keys: a tree of prefixes, or the matches of a pattern. The address holds the search.
 
 import { useEffect, useMemo, useState } from "preact/hooks";
-import { display, fromPercent, toPercent } from "../../api/bytes";
+import { fromPercent, toPercent } from "../../api/bytes";
 import { type Reply, type Target, tryCommands } from "../../api/commands";
 import { useLoad } from "../../state/poll";
 import { href, navigate, type Params } from "../../state/route";
@@ -21,6 +21,7 @@ import {
 import type { Scope } from "./context";
 import { type Entry, pathTo } from "./prefixes";
 import { Scan } from "./scan";
+import { parseSearch, permittedSearches, searchText, type Wanted } from "./search_text";
 import { TYPES } from "./types";
 
 const PAGE_SIZE = 25;
@@ -54,15 +55,18 @@ async function loadPage(scan: Scan, target: Target, wantedPage: number) {
   return { page, pageCount, rows: rows.filter(({ type }) => type !== "none"), found, isDone };
 }
 
-function searchFor(text: string): Params {
-  if (text === "") return {};
-  return /[*?[]/.test(text) ? { match: toPercent(text) } : { prefix: toPercent(text) };
-}
-
-/** A user that is limited to some keys may scan only those, and begins at its first pattern. */
-function firstSearch(patterns: string): Params {
-  const pattern = patterns.split(" ").includes("~*") ? "" : (patterns.match(/~(\S+)/)?.[1] ?? "");
-  return searchFor(pattern.match(/^([^*?[\\]*)\*$/)?.[1] ?? pattern);
+/** A user that is limited to some keys may scan only those. */
+function Permitted({ keyspace, searches }: { keyspace: string; searches: Wanted[] }) {
+  return (
+    <nav class="buttons" aria-label="Your keys">
+      <span class="muted">Your keys</span>
+      {searches.map((wanted) => (
+        <a key={searchText(wanted)} class="data" href={href("keys", { keyspace, ...wanted })}>
+          {searchText(wanted)}
+        </a>
+      ))}
+    </nav>
+  );
 }
 
 function Path({ keyspace, prefix }: { keyspace: string; prefix: string }) {
@@ -117,14 +121,16 @@ export function Search(props: {
   const { scope, searches, selected } = props;
   const { place } = scope;
   const isRing = encodingOf(place.keyspace) === "ring";
-  const { prefix, match } = (place.prefix ?? place.match) ? place : firstSearch(props.patterns);
+  const permitted = permittedSearches(props.patterns);
+  const { prefix, match } = (place.prefix ?? place.match) ? place : (permitted[0] ?? {});
+  const searched = searchText({ prefix, match });
   const [type, setType] = useState("");
   const [serial, setSerial] = useState(0);
   const wanted = fromPercent(match ?? prefix ?? "");
   const query = { text: toPercent(wanted), isPattern: match !== undefined, type };
   const identity = JSON.stringify([query, serial, searches]);
   const [draft, setDraft] = useState<{ over: string; text: string }>();
-  const text = draft?.over === query.text ? draft.text : display(wanted);
+  const text = draft?.over === query.text ? draft.text : searched;
   const beginning = { identity, page: 0, slices: 0, keysMax: ROUND_KEYS };
   const [moved, setPosition] = useState(beginning);
   const position = moved.identity === identity ? moved : beginning;
@@ -162,8 +168,8 @@ export function Search(props: {
   // A draft must not return with the Back button.
   useEffect(() => setDraft((old) => (old?.over === query.text ? old : undefined)), [query.text]);
   const search = () => {
-    if (text === display(wanted)) setSerial(serial + 1);
-    else navigate("keys", { keyspace: place.keyspace, ...searchFor(text), key: selected });
+    if (text === searched) setSerial(serial + 1);
+    else navigate("keys", { keyspace: place.keyspace, ...parseSearch(text), key: selected });
   };
   const turn = (to: number) => () => setPosition({ ...position, page: to });
   const keepSearching = () =>
@@ -185,6 +191,7 @@ export function Search(props: {
         />
         <Button submits>Search</Button>
       </Form>
+      {permitted.length > 1 && <Permitted keyspace={scope.keyspace.name} searches={permitted} />}
       {query.text !== "" && (
         <Path keyspace={scope.keyspace.name} prefix={query.isPattern ? "" : query.text} />
       )}
@@ -206,7 +213,7 @@ export function Search(props: {
             {rows.length === 0 && isDone && (
               <Empty title={isFiltered ? "No key matches" : "No keys"}>
                 {isFiltered && !isRing
-                  ? "A pattern may have *, ? and [a-z]."
+                  ? "A pattern may have *, ? and [a-z]. \\* is a star, and \\xNN a byte."
                   : "Keys that clients write appear here."}
               </Empty>
             )}

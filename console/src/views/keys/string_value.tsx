@@ -1,7 +1,7 @@
 // A string: read in pages, edited as a whole.
 
 import { useState } from "preact/hooks";
-import { type Bytes, display, needsEscapes } from "../../api/bytes";
+import { type Bytes, display, needsEscapes, sliceAtCharacters } from "../../api/bytes";
 import { runCommand } from "../../api/commands";
 import { useAction, useLoad } from "../../state/poll";
 import { clientValue } from "../../state/terms";
@@ -88,10 +88,10 @@ export function StringValue(
     "value",
     async () => {
       if (siblings) return (await readSiblings(props)).values;
-      const read = ["GETRANGE", name, first, first + PAGE_BYTES - 1];
+      const read = ["GETRANGE", name, first, first + PAGE_BYTES + 2]; // A character may go on.
       const value = await runCommand<Bytes>(scope.reads, ...read);
       props.onShown([read, value]);
-      return [value];
+      return [sliceAtCharacters(value, page > 0, PAGE_BYTES)];
     },
     {
       revision: `${page} ${length} ${scope.revision} ${scope.reads.base} ${scope.reads.level}`,

@@ -1,9 +1,18 @@
 // How each collection type is read in pages, and changed.
 
 import type { Bytes } from "../../api/bytes";
-import { type Command, isError, type Reply, type Target, tryCommands } from "../../api/commands";
+import {
+  type Command,
+  isError,
+  type Reply,
+  runCommand,
+  type Target,
+  tryCommands,
+} from "../../api/commands";
 
 export const PAGE_SIZE = 50;
+const FIND_STEP = 500; // Rows that one command of a search looks at.
+const FIND_MS = 3000;
 
 export type Row = [Bytes, ...Bytes[]];
 
@@ -14,6 +23,8 @@ export interface Collection {
   /** The first page has the cursor "0". */
   read(key: Bytes, cursor: string): Command;
   parse(reply: Reply[], cursor: string): { rows: Row[]; next?: string };
+  /** The command that goes through the rows whose first column matches a pattern. */
+  scanCommand?: string;
   /** What the user types to add an element. */
   inputs: string[];
   add(key: Bytes, values: Bytes[]): Command;
@@ -41,6 +52,38 @@ function scanned(reply: Reply[], rowsOf: (items: Reply[]) => Row[]) {
 function ranged(rows: Row[], cursor: string) {
   const next = rows.length > PAGE_SIZE ? String(Number(cursor) + PAGE_SIZE) : undefined;
   return { rows: rows.slice(0, PAGE_SIZE), next };
+}
+
+/** Scans on from `cursor` until there is a page of matches, or for a few seconds. */
+export async function findRows(
+  target: Target,
+  collection: Collection,
+  key: Bytes,
+  pattern: Bytes,
+  cursor: string,
+) {
+  const rows: Row[] = [];
+  let next: string | undefined = cursor;
+  for (
+    const until = Date.now() + FIND_MS;
+    next && rows.length < PAGE_SIZE && Date.now() < until;
+  ) {
+    const words: Command = [
+      collection.scanCommand ?? "",
+      key,
+      next,
+      "MATCH",
+      pattern,
+      "COUNT",
+      FIND_STEP,
+    ];
+    const page = scanned(await runCommand<Reply[]>(target, ...words), (items) =>
+      collection.columns.length > 1 ? pairs(items) : items.map((member) => [member as Bytes]),
+    );
+    rows.push(...page.rows);
+    next = page.next;
+  }
+  return { rows, next };
 }
 
 /** The shortest text of the same double. A reply has 17 digits, as in 3.2999999999999998. */
@@ -93,6 +136,7 @@ export const COLLECTIONS: Record<string, Collection | undefined> = {
     unit: ["field", "fields"],
     read: (key, cursor) => ["HSCAN", key, cursor, "COUNT", PAGE_SIZE],
     parse: (reply) => scanned(reply, pairs),
+    scanCommand: "HSCAN",
     inputs: ["Field", "Value"],
     add: (key, values) => ["HSET", key, ...values],
     addReplaces: true,
@@ -106,6 +150,7 @@ export const COLLECTIONS: Record<string, Collection | undefined> = {
     unit: ["member", "members"],
     read: (key, cursor) => ["SSCAN", key, cursor, "COUNT", PAGE_SIZE],
     parse: (reply) => scanned(reply, (members) => members.map((member) => [member as Bytes])),
+    scanCommand: "SSCAN",
     inputs: ["Member"],
     add: (key, values) => ["SADD", key, ...values],
     remove: (key, [member]) => [["SREM", key, member]],
@@ -116,6 +161,7 @@ export const COLLECTIONS: Record<string, Collection | undefined> = {
     unit: ["member", "members"],
     read: (key, cursor) => ["ZRANGE", key, cursor, Number(cursor) + PAGE_SIZE, "WITHSCORES"],
     parse: (reply, cursor) => ranged(pairs(reply), cursor),
+    scanCommand: "ZSCAN",
     inputs: ["Member", "Score"],
     add: (key, values) => ["ZADD", key, ...values.toReversed()],
     addReplaces: true,

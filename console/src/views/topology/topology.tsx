@@ -39,7 +39,9 @@ export function Topology({ session, status, base, members, params }: ViewProps) 
             Engine: keyspace.engine,
             [`${capitalize(shardNoun(keyspace.name))}s`]:
               count(keyspace.shards) +
-              (keyspace.reshard ? ` → ${count(keyspace.reshard.shards)}` : ""),
+              (keyspace.reshard
+                ? ` → ${count(keyspace.reshard.shards)} (${keyspace.reshard.percent} %)`
+                : ""),
             Replicas: keyspace.rf === "given" ? factor : keyspace.rf,
             Placement: keyspace.placement,
           }}

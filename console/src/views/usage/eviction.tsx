@@ -37,7 +37,7 @@ export function Eviction({ session, status, base }: ViewProps) {
               <td>{optional(statistics?.live_bytes, size)}</td>
               <td>{optional(statistics?.evicted_keys, count)}</td>
               {session.admin && (
-                <td>
+                <td class="actions">
                   <Button label={`Edit ${name}`} onClick={() => setEdited(keyspace)}>
                     Edit
                   </Button>

@@ -38,6 +38,7 @@ struct translation {
     struct bytes level; /* The value of ?level=; empty = none. */
     uint16_t database;
     bool allows_server;
+    bool observes;      /* ?observe=1. */
     size_t count;       /* Commands so far. */
     size_t writes_end;  /* As in struct commands. */
     struct buf scratch; /* Owned. */
@@ -330,12 +331,14 @@ static void start_commands(struct http_session *http,
 {
     const struct session *outer = http->session;
     struct commands *commands = heap_alloc(sizeof *commands);
-    *commands = (struct commands){
-        .task = {.abandon = abandon, .advance = advance},
-        .http = http,
-        .listener = {.name = "http", .moved = MOVED_NEVER, .ignores_trailing = true},
-        .count = translation->count,
-        .writes_end = translation->writes_end};
+    *commands = (struct commands){.task = {.abandon = abandon, .advance = advance},
+                                  .http = http,
+                                  .listener = {.name = "http",
+                                               .moved = MOVED_NEVER,
+                                               .ignores_trailing = true,
+                                               .observes = translation->observes},
+                                  .count = translation->count,
+                                  .writes_end = translation->writes_end};
     buf_append_text(&commands->body, "{\"results\":[");
     struct session *inner =
         session_new(outer->front, SESSION_RESP, outer->peer, wake_session, commands);
@@ -366,6 +369,12 @@ void http_commands_post(struct http_session *http, const struct http_words *word
                           bytes_of(NULL, 0));
         return;
     }
+    int64_t observes = 0;
+    if (!http_query_number(http, "observe", 0, 1, &observes)) {
+        http_answer_error(http, 400, "bad_field", "observe must be 0 or 1",
+                          bytes_of_text("observe"));
+        return;
+    }
     struct json_fault fault;
     json_t *lines =
         json_text_parse(http->request.body, JSON_ALLOW_NUL | JSON_REJECT_DUPLICATES, &fault);
@@ -376,7 +385,7 @@ void http_commands_post(struct http_session *http, const struct http_words *word
         return;
     }
     struct buf input = {0};
-    struct translation translation = {.database = keyspace->number};
+    struct translation translation = {.database = keyspace->number, .observes = observes == 1};
     const bool is_printed = print_commands(http, lines, &translation, &input);
     buf_deinit(&translation.scratch);
     if (is_printed) {

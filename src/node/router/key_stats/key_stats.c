@@ -68,7 +68,9 @@ void key_stats_sample_request(struct router *router, const struct request *reque
     struct key_stats *stats = router->key_stats;
     const struct cluster_keyspace *keyspace = node_keyspace(router->ctx, request->keyspace);
     stats->requests_left = key_stats_draw_distance(stats);
-    if (keyspace != NULL &&
+    const bool observes = request->op == OP_INSPECT ||
+                          (!op_writes(request->op) && (request->flags & REQUEST_OBSERVES) != 0);
+    if (keyspace != NULL && !observes &&
         (request->op != OP_EXEC || request_is_well_formed(request, router->ctx->args))) {
         struct sample sample = {router, keyspace->id, 0};
         (void)request_all_keys(request, router->ctx->args, REQUEST_ARGS_MAX, count_use, &sample);
