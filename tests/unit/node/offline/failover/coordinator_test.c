@@ -30,7 +30,8 @@ static struct node *node_at(node_id place)
 
 static void set_zone(const struct world_place *place, struct node_options *options)
 {
-    (void)snprintf(options->zone, sizeof options->zone, place->id <= 2 || place->id == NEWCOMER ? "east" : "west");
+    (void)snprintf(options->zone, sizeof options->zone,
+                   place->id <= 2 || place->id == NEWCOMER ? "east" : "west");
     if (place->id == NEWCOMER) {
         options->address_count = 0;
         options->contact_count = 1;
