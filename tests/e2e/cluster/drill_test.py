@@ -131,7 +131,8 @@ class Program:
                                      re.M | re.S).groups()
         ports = map(sites.standalone if database else sites.redis_cluster, sites.all_nodes())
         # The first of the guide's nodes is the model.
-        listed, first = re.search(r"""\[(([^[]*?["']db1.*?748\d ?[})]).*?)\]""", recipe, re.S).groups()
+        listed, first = re.search(r"""\[(([^[]*?["']db1.*?748\d ?[})]).*?)\]""", recipe,
+                                  re.S).groups()
         recipe = recipe.replace(listed, ", ".join(
             re.sub(r"748\d", str(port), first.replace("db1", "127.0.0.1")) for port in ports))
         recipe = re.sub(r"\b(db: |db=)1", rf"\g<1>{database}", recipe)
@@ -199,7 +200,8 @@ class Drill:
         poll(lambda: sites.tool(1, "keyspace", "alter", "default", "--rf", 4, "--span-zones",
                                 "--leader-zone", "east")[0] == 0, "the rule is accepted")
         with sites.client() as client:
-            client.ok("ACL", "SETUSER", "shop", "on", f">{PASSWORD}", "~*", "&*", "+@all", "-@admin")
+            client.ok("ACL", "SETUSER", "shop", "on", f">{PASSWORD}", "~*", "&*", "+@all",
+                      "-@admin")
             client.ok("ACL", "SETUSER", "archiver", "on", f">{PASSWORD}", "+@backup")
             for database in (1, 2, 3, CACHE):
                 client.ok("SELECT", database)

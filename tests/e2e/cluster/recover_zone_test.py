@@ -292,7 +292,7 @@ def both_zones():
                        "the node reports it")
 
 
-@case("the cells of a survivor all count and restart together, and a stopped archiver follows later")
+@case("a survivor's cells all count and restart together, and a stopped archiver follows later")
 def cells():
     options = ["--cells", 2, "--shards", 4, "--replication", 2]
     with Serve(2, options, free_base_port(23)) as pair:

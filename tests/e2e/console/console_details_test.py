@@ -146,7 +146,8 @@ def limited_user():
     with Resp(server.resp(1)) as admin:
         admin.ok("MSET", "shop:1", 1, "blog:1", 1)
         admin.ok("ACL", "SETUSER", "root", "on", ">secret", "~*", "+@all")
-        admin.ok("ACL", "SETUSER", "app", "on", ">secret", "~shop:*", "%R~blog:*", "+@read", "+info")
+        admin.ok("ACL", "SETUSER", "app", "on", ">secret", "~shop:*", "%R~blog:*", "+@read",
+                 "+info")
         admin.ok("AUTH", "root", "secret")
         admin.ok("ACL", "SETUSER", "default", "off")
         browser.look(text="The cluster needs a login now")
