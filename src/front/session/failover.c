@@ -9,6 +9,11 @@
 
 #define CHECK_EVERY_MS 100
 
+/* After a zone failover, the delay of an announcement by the number of those that are still owed.
+ * Logins can be slow just after the start, and ioredis by default subscribes again after 60 s. */
+#define REMINDER_COUNT 3
+static const uint64_t REMINDER_DELAYS_MS[REMINDER_COUNT] = {54000, 6000, 2000};
+
 bool failover_hears(const struct node *node, node_id id)
 {
     /* The limit grows with the request timeout: an operator who raises that has a slow network, or
@@ -56,6 +61,12 @@ bool failover_is_isolated(const struct front *front)
     return front->failover.is_isolated && !hears_majority(front->node);
 }
 
+static void plan_reminder(struct failover *failover, uint64_t now_ms)
+{
+    const unsigned left = failover->reminders_left;
+    failover->remind_at_ms = left > 0 ? now_ms + REMINDER_DELAYS_MS[left - 1] : 0;
+}
+
 static void follow_master(struct front *front, uint64_t now_ms)
 {
     struct failover *failover = &front->failover;
@@ -66,8 +77,8 @@ static void follow_master(struct front *front, uint64_t now_ms)
     }
     const node_id master = sentinel_master(front, &view);
     const node_id former = failover->master;
-    if (former == NODE_NONE && view.has_lost_master) {
-        failover->reminders_left = 2;
+    if (former == NODE_NONE && view.follows_failover) {
+        failover->reminders_left = REMINDER_COUNT;
     }
     if (master == NODE_NONE || master == former) {
         return;
@@ -75,8 +86,7 @@ static void follow_master(struct front *front, uint64_t now_ms)
     failover->master = master;
     if (former == NODE_NONE) {
         failover->announced = master; /* This node has started, and no master has changed. */
-        failover->remind_at_ms =
-            failover->reminders_left > 0 ? now_ms + FAILOVER_REMIND_FIRST_MS : 0;
+        plan_reminder(failover, now_ms);
         return;
     }
     failover->change_count++;
@@ -106,8 +116,8 @@ void failover_turn(struct front *front, uint64_t now_ms)
     if (failover->remind_at_ms != 0 && now_ms >= failover->remind_at_ms) {
         failover->change_count++;
         sentinel_announce(front);
-        failover->remind_at_ms =
-            --failover->reminders_left > 0 ? now_ms + FAILOVER_REMIND_AGAIN_MS : 0;
+        failover->reminders_left--;
+        plan_reminder(failover, now_ms);
     }
 }
 

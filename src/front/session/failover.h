@@ -12,7 +12,7 @@
  *
  * A zone failover restarts the survivors, and so closes the subscriptions on which the clients of a
  * silent master depend. A node cannot tell a client that subscribes again from a new one. So it
- * announces its master to all subscribers twice: soon, and when the slowest have returned.
+ * announces its master to all subscribers a few times, until the slowest have returned.
  *
  * An election alone isolates no node, because the nodes keep hearing from each other during it.
  */
@@ -38,10 +38,6 @@ struct node;
  * broke reconnect during the delay; ioredis gives up for good if an event arrives while it is
  * connecting. */
 #define FAILOVER_ANNOUNCE_MS 1000
-/* After a zone failover, the time from the first master to its first announcement, and from that to
- * the second. By default, ioredis subscribes again after a minute. */
-#define FAILOVER_REMIND_FIRST_MS 2000
-#define FAILOVER_REMIND_AGAIN_MS 60000
 
 /* How many of the names that clients use for the master are remembered. Client libraries ignore
  * events about any other name. */

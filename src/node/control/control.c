@@ -98,7 +98,7 @@ int control_start(struct control *control, char *error, size_t error_size)
     }
     if (err == Q_OK && control->ctx->booted) {
         witnessed_load(control);
-        failover_note_event(control);
+        failover_note_start(control);
     }
     startup_free(startup);
     return err;

@@ -27,7 +27,7 @@ from helpers.tls_harness import Authority, TlsResp, TlsServe, context
 
 SITES = {"east": (1, 2), "west": (3, 4)}
 PASSWORD = "drill-password"
-WAIT_S = 150
+WAIT_S = 150 if LONG else 90
 CACHE, QUOTA = 4, 2**20
 GUIDE = (ROOT / "docs" / "guide" / "migrating.md").read_text()
 
@@ -147,7 +147,8 @@ class Program:
 
     def acknowledged(self):
         """Each write's number, and when it was acknowledged."""
-        expect(self.process.is_running(), lambda: f"{self.name} ended: {self.process.stderr()}")
+        expect(self.process.is_running(),
+               lambda: f"{self.name} ended: {self.process.stderr()[-900:]}")
         lines = map(str.split, self.process.stdout().split("\n")[:-1])
         return [(int(number), float(at)) for number, at in lines]
 
@@ -210,21 +211,34 @@ class Drill:
                          "allkeys-lru")[0], 0)
         self.wait_at_rest()
         self.archiver = Archiver(sites.login(sites.all_nodes(), "archiver")).__enter__()
-        sentinel = "ioredis, and the `connection` of BullMQ"
-        self.clients = [Program(sites, "ioredis-sentinel", sentinel, 1),
-                        Program(sites, "redis-py-sentinel", "redis-py", 2),
-                        Program(sites, "ioredis-cluster", "ioredis as a cluster client", 0),
-                        Program(sites, "redis-py-cluster", "redis-py as a cluster client", 0),
-                        Library(sites)]
+        self.clients = []
+        self.add_subscriber("ioredis-sentinel")
         if LONG:
-            self.clients.append(Program(sites, "ioredis-sentinel-slow", sentinel, 1, 70,
-                                        "sentinelReconnectStrategy"))
+            self.add_subscriber("ioredis-sentinel-slow", 70, "sentinelReconnectStrategy")
+        self.clients += [Program(sites, "redis-py-sentinel", "redis-py", 2),
+                         Program(sites, "ioredis-cluster", "ioredis as a cluster client", 0),
+                         Program(sites, "redis-py-cluster", "redis-py as a cluster client", 0),
+                         Library(sites)]
         self.browser.open(sites.url(3))
         self.browser.log_in(user="admin", password=PASSWORD)
         self.browser.look(where=".verdict", text="Healthy")
         self.browser.record_claims()
         self.wait_for_writes(time.time())
         self.page_count = itertools.count()
+
+    def add_subscriber(self, name, *settings):
+        """ioredis never repeats a subscription whose first login has timed out, as it may on a busy
+        machine. So it is started until all nodes have it."""
+        def is_subscribed():
+            program = Program(self.sites, name, "ioredis, and the `connection` of BullMQ", 1,
+                              *settings)
+            for _ in range(50):
+                time.sleep(0.3)
+                if admin.ok("PUBSUB", "NUMSUB", "+switch-master")[1] == 4 * (len(self.clients) + 1):
+                    return program
+            return program.stop()
+        with self.sites.client() as admin:
+            self.clients.append(poll(is_subscribed, f"{name} has subscribed"))
 
     def wait_at_rest(self):
         self.sites.wait_for_the_rule(3, 5)

@@ -40,12 +40,13 @@ int failover_start(struct control *control, char *error, size_t error_size)
 }
 
 /* Only a plan changes group 0 and a node in one version. */
-void failover_note_event(struct control *control)
+void failover_note_start(struct control *control)
 {
     const struct cluster_map *map = control->ctx->view.map;
     const struct failover_order *order = failover_applied_order(control);
     if (order != NULL && map->root.changed == map->version &&
         map->nodes[0].changed == map->version) {
+        control->failover->is_first_start = true;
         events_note_failover(control, &order->zone);
     }
 }

@@ -21,13 +21,15 @@ struct stored_failover {
         order;         /* Borrows from `body`. STOP, or the APPLY that made the cluster. */
     struct buf survey; /* Owned: the encoded survey of a stopped node, once it is taken. */
     bool has_ignored_recovery;
+    bool is_first_start; /* This process has begun with the map that the APPLY order made. */
 };
 
 /* Loads the order, once the identity is loaded. One of another cluster is ignored. Returns Q_OK, or
  * an error with a message. */
 int failover_start(struct control *control, char *error, size_t error_size);
-/* Call once the node has its map. If that is a plan's, it adds the failover to the events. */
-void failover_note_event(struct control *control);
+/* Call once the node has its map. If that is a plan's, it sets `is_first_start`, and adds the
+ * failover to the events. */
+void failover_note_start(struct control *control);
 void failover_deinit(struct control *control);
 
 /* Whether a stopped node handles messages of that type. */

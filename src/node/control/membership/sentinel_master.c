@@ -65,8 +65,8 @@ struct sentinel_view node_sentinel_view(const struct control *control)
     }
     struct sentinel_view view = {.group = shard->group,
                                  .leader = find_leader(control, shard),
-                                 .has_lost_master = failover_applied_order(control) != NULL &&
-                                                    cluster_map_node(map, shard->master) == NULL,
+                                 .follows_failover =
+                                     control->failover != NULL && control->failover->is_first_start,
                                  .silence_ms = control->ctx->options.election_min_ms};
     if (!control->membership->has_current_map) {
         return view;

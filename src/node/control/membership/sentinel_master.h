@@ -21,9 +21,9 @@ struct sentinel_view {
     /* No master is recorded, and no leader hands over to a preferred replica. Sentinel then names
      * the leader, which its first client's question makes the master. */
     bool prefers_leader;
-    /* The cluster was made by `quorate recover zone`, and none of its members is the recorded
-     * master. Clients may then still wait for one in the lost zone. */
-    bool has_lost_master;
+    /* This process has started for `quorate recover zone`. Clients may still wait for a master in
+     * the lost zone, even if the plan has kept a later record that was never announced. */
+    bool follows_failover;
     uint32_t silence_ms; /* A new leader replaces a master that does not answer for this long. */
 };
 
