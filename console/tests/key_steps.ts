@@ -125,10 +125,18 @@ export function policyRefusesMarkup(): Promise<string> {
   });
 }
 
-export async function findElements({ key, text }: { key: string; text: string }): Promise<string[]> {
+export async function findElements({
+  key,
+  text,
+}: {
+  key: string;
+  text: string;
+}): Promise<string[]> {
   await select(key);
   await current().getByRole("textbox", { name: /^Find/ }).fill(text);
-  const answered = current().waitForResponse((one) => one.request().postData()?.includes("MATCH") ?? false);
+  const answered = current().waitForResponse(
+    (one) => one.request().postData()?.includes("MATCH") ?? false,
+  );
   await button("Find").click();
   await answered;
   return allPages(".detail", "tbody td:first-child .data");

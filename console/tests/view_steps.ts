@@ -240,7 +240,11 @@ export async function recordClaims(): Promise<void> {
       for (const [advice] of text.matchAll(/recover zone (east|west)/g)) claims.add(advice);
     };
     Object.assign(window, { claims, note } satisfies Recorder);
-    new MutationObserver(note).observe(document.body, { childList: true, characterData: true, subtree: true });
+    new MutationObserver(note).observe(document.body, {
+      childList: true,
+      characterData: true,
+      subtree: true,
+    });
   });
 }
 

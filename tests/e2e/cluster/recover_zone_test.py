@@ -301,8 +301,9 @@ def cells():
 
         def is_at_rest():
             status = pair.status(1)
+            nodes = json.loads(http_get(pair.http(1), "/v1/cluster")[2])["nodes"]
             return (status["span_zones"][0]["in_force"] and not status["moves"] and
-                    [node["replicas"] for node in status["nodes"]] == [2] * 4)
+                    [node["replicas"] for node in nodes] == [2] * 4)
 
         pair.start(1, zone="east")
         pair.start(2, zone="west")

@@ -11,7 +11,7 @@ import type { Frame } from "./steps";
 const COLUMNS_MAX = 6;
 
 /** How many entries fit beside the rows' names, which would otherwise cover the oldest ones. */
-function useColumns(table: RefObject<HTMLTableElement>, isShown: boolean): number {
+function useColumns(table: RefObject<HTMLTableElement | null>, isShown: boolean): number {
   const [columns, setColumns] = useState(COLUMNS_MAX);
   useEffect(() => {
     const box = isShown ? table.current?.parentElement : undefined;
