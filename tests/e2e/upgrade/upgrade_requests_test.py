@@ -117,5 +117,28 @@ def pages_fetched_ahead():
             equal([client.ok("ZMSCORE", key, *members) for key in "abcd"], [scores] * 4)
 
 
+@case("leaders of the previous release take part in MOVE, COPY, FLUSHALL, KEYS and DBSIZE")
+def across_databases():
+    keys = sorted(KEYS)
+    with released.Mixed(2, ["--shards", 4, "--replication", 1]) as mixed:
+        mixed.start_all_released()
+        mixed.upgrade(1)
+        settled(mixed.resp(1), "MSET", *[word for key in keys for word in (key, key)])
+        with Resp(mixed.resp(1), 30) as new, Resp(mixed.resp(2), 30) as old:
+            equal([new.ok("MOVE", key, 1) for key in keys[:30]], [1] * 30)
+            equal([new.ok("COPY", key, key, "DB", 1) for key in keys[30:60]], [1] * 30)
+            equal(new.ok("MOVE", keys[30], 1), 0)
+            for database, held in enumerate((keys[30:], keys[:60])):
+                for client in (new, old):
+                    client.ok("SELECT", database)
+                    equal((sorted(client.ok("KEYS", "*")), client.ok("DBSIZE")), (held, len(held)))
+                    equal(client.ok("MGET", *held), held)
+            new.ok("FLUSHALL")
+            for database in (0, 1):
+                old.ok("SELECT", database)
+                equal(old.ok("DBSIZE"), 0)
+                old.ok("SET", "unlocked", 1)
+
+
 if __name__ == "__main__":
     main()
