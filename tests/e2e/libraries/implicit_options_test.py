@@ -21,7 +21,8 @@ DATABASES = {"default": 0, "other": 1, "carts": 2, "ordered": 3}
 @functools.cache
 def server():
     node = Serve(1, options=["--shards", "4"])
-    node.start_all()
+    node.start(1, listener=f"name=client,advertise={proxy.address}")
+    node.wait_ready()
     for name, *flags in (("other",), ("carts", "--engine", "leaderless"),
                          ("ordered", "--order", "full")):
         code, out, err = run([QUORATE, "keyspace", "create", name, "--number", DATABASES[name],
@@ -142,7 +143,7 @@ class ReplyDropper(socketserver.ThreadingTCPServer):
                 threading.Thread(target=self.copy_replies, args=(node,), daemon=True).start()
                 try:
                     while data := self.request.recv(65536):
-                        if self.server.word in data and not self.server.has_dropped:
+                        if not self.server.has_dropped and self.server.word in data:
                             self.drops = self.server.has_dropped = True
                         node.sendall(data)
                     node.shutdown(socket.SHUT_RDWR)
@@ -157,21 +158,21 @@ class ReplyDropper(socketserver.ThreadingTCPServer):
             except OSError:
                 pass  # The client has hung up.
 
-    def __init__(self, word):
+    def __init__(self):
         super().__init__(("127.0.0.1", 0), self.Handler)
         self.address = f"127.0.0.1:{self.server_address[1]}"
-        self.word = word.encode()
-        self.has_dropped = False
+        self.word, self.has_dropped = b"", True
         threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
 
-    def __exit__(self, *ignored):
-        self.shutdown()
-        self.server_close()
+
+proxy = ReplyDropper()
 
 
 def without_reply(*line):
-    """A fully ordered keyspace keeps all requests on the connection to the given address."""
-    with ReplyDropper(line[0]) as proxy, lib.Handle(library, proxy.address, "ordered") as db:
+    """The node advertises the proxy, so that requests for a leader pass it too."""
+    server()
+    with lib.Handle(library, proxy.address, "ordered") as db:
+        proxy.word, proxy.has_dropped = line[0].encode(), False
         equal(db.command("DEL", "copy")[0], lib.OK, db.error())
         equal(db.set("source", "1"), lib.OK, db.error())
         answer = db.command(*line)
