@@ -19,8 +19,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (write_set_read(in, &set)) {
         buf_clear(&out);
         for (r = reader_of(set.changes); reader_left(&r) > 0;) {
-            const struct key_change change = key_change_read(&r);
-            key_change_write(&out, &change);
+            if (set.flags == WRITES_COMMANDS) {
+                buf_append_sized(&out, read_sized(&r));
+            } else {
+                const struct key_change change = key_change_read(&r);
+                key_change_write(&out, &change);
+            }
         }
         Q_CHECK(bytes_equal(buf_bytes(&out), set.changes));
     }

@@ -2,7 +2,7 @@
 
 #include "base/err.h"
 #include "base/min_max.h"
-#include "db/cross_shard/messages.h"
+#include "db/cross_shard/shard_commands.h"
 #include "db/machine/eviction.h"
 #include "db/script/effects.h"
 #include "db/transaction.h"
@@ -57,15 +57,20 @@ bool entry_is_locking(struct bytes payload, struct bytes *scratch)
            (op == OP_FORGET || (op_infos[op].flags & (COMMAND_LOCKS | COMMAND_UNLOCKS)) != 0);
 }
 
-static size_t effects_count(const struct request *effects)
+static size_t count_sized(struct reader r)
 {
     size_t count = 0;
-    struct reader r = reader_of(effects->args[EFFECTS_WRITES]);
-    (void)read_u64(&r); /* Skips the digest. */
     for (; !r.failed && reader_left(&r) > 0; count++) {
         (void)read_sized(&r);
     }
     return count;
+}
+
+static size_t effects_count(const struct request *effects)
+{
+    struct reader r = reader_of(effects->args[EFFECTS_WRITES]);
+    (void)read_u64(&r); /* Skips the digest. */
+    return count_sized(r);
 }
 
 size_t entry_step_count(struct bytes payload, struct bytes *scratch)
@@ -76,6 +81,11 @@ size_t entry_step_count(struct bytes payload, struct bytes *scratch)
     }
     if (request.op == OP_EVICT) {
         return 1 + min_u64(eviction_victim_count(request.args[0]), EVICTION_VICTIMS_MAX);
+    }
+    struct attempt_id attempt;
+    struct write_set set;
+    if (request_has_commands(&request, &attempt) && write_set_read(request.args[1], &set)) {
+        return max_u64(count_sized(reader_of(set.changes)), 1);
     }
     const size_t count = request.op == OP_EXEC      ? transaction_command_count(&request)
                          : request.op == OP_EFFECTS ? effects_count(&request)

@@ -2,7 +2,9 @@
 #include "base/err.h"
 #include "base/prng.h"
 #include "core/hlc/hlc.h"
+#include "db/archive/entry_summary.h"
 #include "db/cross_shard/lock_table.h"
+#include "db/cross_shard/shard_commands.h"
 #include "harness/test.h"
 
 #define GROUP 1
@@ -78,15 +80,15 @@ static int conclude(
 {
     struct buf head = {0};
     attempt_id_write(&head, (struct attempt_id){number, 1});
-    const bool has_stamp = op == OP_DECIDE || op == OP_COMMIT;
+    const bool has_stamp = op_decides(op) || op == OP_COMMIT;
     if (has_stamp) {
         buf_append_uint(&head, stamp, 8);
     }
     const struct bytes args[] = {buf_bytes(&head), writes, bytes_of("\0\0\0\0\0\0\0\0", 8)};
     const int answer = apply(shard, op, op == OP_FORGET, args,
-                             op == OP_DECIDE ? 3
-                             : has_stamp     ? 2
-                                             : 1);
+                             op_decides(op) ? 3
+                             : has_stamp    ? 2
+                                            : 1);
     buf_deinit(&head);
     return answer;
 }
@@ -254,6 +256,75 @@ TEST(a_damaged_write_set_is_refused_whole_or_applied_whole)
         shard_close(&shard);
     }
     EXPECT(refused > 0);
+}
+
+/* SET k v, INCR n and RPUSH l x, as the commands of a group. */
+static void write_commands(struct buf *out)
+{
+    const struct bytes args[] = {bytes_of("k", 1), bytes_of("v", 1), bytes_of("n", 1),
+                                 bytes_of("l", 1), bytes_of("x", 1)};
+    const struct request commands[] = {{.op = OP_SET, .args = args, .arg_count = 2},
+                                       {.op = OP_INCRBY, .a = 1, .args = args + 2, .arg_count = 1},
+                                       {.op = OP_RPUSH, .args = args + 3, .arg_count = 2}};
+    struct buf changes = {0};
+    for (size_t i = 0; i < 3; i++) {
+        uint8_t room[64];
+        struct writer w = writer_of(room, sizeof room);
+        request_encode(&commands[i], &w);
+        buf_append_sized(&changes, bytes_of(room, writer_size(&w)));
+    }
+    write_set_write(out,
+                    &(struct write_set){.flags = WRITES_COMMANDS, .changes = buf_bytes(&changes)});
+    buf_deinit(&changes);
+}
+
+TEST(damaged_commands_are_refused_whole_or_answered_once)
+{
+    size_t refused = 0;
+    size_t whole = 0;
+    for (uint64_t seed = 1; seed <= 300; seed++) {
+        struct prng prng;
+        struct shard shard;
+        struct buf writes = {0};
+        struct write_set set;
+        prng_init(&prng, seed);
+        shard_open(&shard);
+        write_commands(&writes);
+        writes.data[prng_below(&prng, buf_size(&writes))] ^= (uint8_t)(1U << prng_below(&prng, 8));
+        const bool is_sound = write_set_read(buf_bytes(&writes), &set);
+        for (int copy = 0; copy < 2; copy++) {
+            EXPECT(conclude(&shard, OP_DECIDE_COMMANDS, 10, 0, buf_bytes(&writes)) ==
+                   (is_sound ? ANSWER_OK : ANSWER_MALFORMED));
+            EXPECT(answer_has_replies(buf_bytes(&shard.reply)) == (is_sound && copy == 0));
+            restart(&shard);
+        }
+        EXPECT(is_sound || shard.machine.meta.layout.key_count == 0);
+        refused += !is_sound;
+        whole += shard.machine.meta.layout.key_count == 3;
+        buf_deinit(&writes);
+        shard_close(&shard);
+    }
+    EXPECT(refused > 0 && whole > 0);
+}
+
+TEST(an_archiver_counts_each_command_of_a_group)
+{
+    struct shard shard;
+    struct buf writes = {0};
+    shard_open(&shard);
+    write_commands(&writes);
+    const struct bytes args[] = {NOTHING, buf_bytes(&writes), NOTHING};
+    for (size_t count = 2; count <= 3; count++) {
+        uint8_t room[512];
+        struct writer w = writer_of(room, sizeof room);
+        request_encode(&(struct request){.op = count == 2 ? OP_COMMIT : OP_DECIDE_COMMANDS,
+                                         .args = args,
+                                         .arg_count = count},
+                       &w);
+        EXPECT(entry_step_count(bytes_of(room, writer_size(&w)), shard.machine.args) == 3);
+    }
+    buf_deinit(&writes);
+    shard_close(&shard);
 }
 
 /* Page 1 of the transaction's collection with that index. */
