@@ -144,15 +144,16 @@ static bool add_key(void *context, struct bytes name)
 }
 
 /* Returns false if the shard's entry has no room for the request's id. The ids of one millisecond
- * share a row. */
-static bool admit_id(struct workspace_shard *shard, struct bytes id)
+ * share a row, except those of writes to several keys. */
+static bool admit_id(struct workspace_shard *shard, const struct request *write)
 {
+    const struct bytes id = write->request_id;
     const uint64_t ms = id_key_of(0, id).ms;
     if (shard->id_rows == 0 || ms < id_key_of(0, shard->oldest_id).ms) {
         shard->oldest_id = id;
     }
-    shard->id_rows += shard->id_rows == 0 || ms != shard->last_id_ms;
-    shard->last_id_ms = ms;
+    shard->id_rows += shard->id_rows == 0 || ms != shard->last_id_ms || ids_are_many(write);
+    shard->last_id_ms = ids_are_many(write) ? 0 : ms;
     return shard->id_rows <= IDS_PER_ENTRY;
 }
 
@@ -169,8 +170,7 @@ static struct workspace_key *add_member(struct workspace *workspace,
         return NULL;
     }
     struct workspace_key *key = keys.first;
-    if (keys.is_hindered ||
-        (request.request_id.size > 0 && !admit_id(key->shard, request.request_id))) {
+    if (keys.is_hindered || (request.request_id.size > 0 && !admit_id(key->shard, &request))) {
         member->state = MEMBER_DEFERRED;
         return NULL;
     }

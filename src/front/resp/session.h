@@ -11,14 +11,14 @@
  * Batches. Consecutive commands on data that are served together form a batch, and share their
  * keyspace, level, limits and clock readings.
  *
- * Order of effects. The node keeps the order of a connection's requests per shard or key
- * (node/router/request/pipeline.h). A read must also see the connection's earlier writes to other
- * shards. So a run of writes or a run of reads may be in flight, but never both: a command of the
+ * Order of effects. The node keeps the order of the requests in one lane
+ * (node/router/request/pipeline.h). A read must also see the connection's earlier writes in other
+ * lanes. So a run of writes or a run of reads may be in flight, but never both: a command of the
  * other kind is held, with all input behind it, until the run is answered. WATCH is a third kind,
  * because two reads in flight may be served in either order, and a read after WATCH must be no
  * older than the watched version. An "unknown" or "unavailable" error also ends the wait: the
- * client is told, and later commands proceed. In a keyspace with one Raft shard the node's order is
- * enough, so reads and writes of named keys may be in flight together.
+ * client is told, and later commands proceed. In a Raft keyspace that is one lane, the node's order
+ * is enough, so reads and writes of named keys may be in flight together.
  *
  * Back pressure. The session stops reading when SESSION_PIPELINE_MAX commands are in flight, when
  * the unsent and expected replies exceed SESSION_OUTPUT_MAX, or while a command is held. It stops

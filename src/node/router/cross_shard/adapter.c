@@ -567,7 +567,9 @@ void cross_shard_take(struct cross_shard *cross_shard, struct node_request *requ
         coordinator_begin(cross_shard->coordinator, &order.order);
     }
     request_enter_transaction(router, request, member, cancel_transaction);
-    request_body_release(request);
+    if (request->order.group == PIPELINE_NO_GROUP) { /* Otherwise it may be given back. */
+        request_body_release(request);
+    }
 }
 
 Q_NOINLINE void cross_shard_route(struct router *router, struct node_request *request)
@@ -596,7 +598,9 @@ bool cross_shard_lead_group(struct router *router, struct node_request *request)
     if (request->order.previous != NULL || request->order.next == NULL) {
         return false;
     }
-    request->order.group = pipeline_group_plan(ctx, request);
+    const bool has_left_group =
+        request->order.group != PIPELINE_NO_GROUP && request->order.starts_alone;
+    request->order.group = has_left_group ? PIPELINE_NO_GROUP : pipeline_group_plan(ctx, request);
     if (request->order.group != PIPELINE_NO_GROUP && cross_shard_can_take(ctx, request) &&
         !router->cross_shard->is_stopping && !is_full(router->cross_shard)) {
         cross_shard_take(router->cross_shard, request);

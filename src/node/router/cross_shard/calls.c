@@ -66,7 +66,10 @@ static void send_with_detail(struct coordination *transaction,
      * for one shard would block the writes of all others. */
     const uint32_t bound_ms =
         transaction->head.scope == LOCK_WRITES ? host->patience_ms : transaction->head.patience_ms;
-    const bool is_bounded = !transaction->may_be_decided && bound_ms < left_ms;
+    /* A home without a lock may be down, and the other shards' keys must not wait for it. */
+    const bool may_give_up =
+        !transaction->may_be_decided || (shard->skips_lock && !transaction->has_lost_answer);
+    const bool is_bounded = may_give_up && bound_ms < left_ms;
     const struct shard_call call = {.group = shard->group,
                                     .keyspace = transaction->order.keyspace,
                                     .timeout_ms = is_bounded ? bound_ms : (uint32_t)left_ms,

@@ -354,8 +354,8 @@ static void fill_group(struct commit_group *group)
     struct list *waiting = &group->queue->waiting;
     while (!list_is_empty(waiting) && has_room(group, 0) &&
            member_at(waiting->next)->group_max > group->count &&
-           (group->count == 0 || member_at(waiting->next)->sends_commands ==
-                                     member_at(group->members.next)->sends_commands)) {
+           (group->count == 0 ||
+            member_at(waiting->next)->kind == member_at(group->members.next)->kind)) {
         add_member(group, member_at(waiting->next), &group->members);
     }
     struct list *link = group->members.next;
@@ -376,7 +376,7 @@ static void share_workspace(struct commit_group *group, struct token *token)
         struct member *member = member_at(link);
         const struct token *own = member->order.token;
         member->index = (uint32_t)shared->member_count++;
-        shared->sends_commands = member->sends_commands;
+        shared->sends_commands = member->kind == PIPELINE_COMMANDS;
         shared->members[member->index] =
             (struct workspace_member){.request = member->order.request,
                                       .follows = is_follower(member),
@@ -402,10 +402,18 @@ void commit_group_start(struct grouping *grouping, struct member_queue *queue)
     list_init(&group->members);
     list_append(&grouping->groups, &group->link);
     fill_group(group);
+    struct member *head = member_at(group->members.next);
+    if (group->count == 1 && head->kind != PIPELINE_NO_GROUP) {
+        /* Alone, a command is cheaper in its own shard, and free of a transaction's limits. */
+        grouping->pipelines->give_back(grouping->host->context, head->order.owner, false);
+        member_free(grouping, head);
+        group_free(group);
+        return;
+    }
     queue->newest = group;
     queue->start_by_ms =
         now_ms + min_u64(minus_u64(group->deadline_ms, now_ms) / HOLD_PART, HOLD_MS_MAX);
-    const struct transaction_order *first = &member_at(group->members.next)->order;
+    const struct transaction_order *first = &head->order;
     struct transaction_order order = {.keyspace = first->keyspace,
                                       .slots = first->slots,
                                       .is_guarded = first->is_guarded,

@@ -83,7 +83,7 @@ struct member *member_new(struct grouping *grouping, const struct member_order *
                               .shards = survey.shards,
                               .size = size,
                               .renewal_ms = order->renewal_ms,
-                              .sends_commands = order->kind == PIPELINE_COMMANDS,
+                              .kind = order->kind,
                               .shows_version = order->shows_version,
                               .halts = order->halts,
                               .group_max = GROUP_MEMBERS_MAX,

@@ -29,7 +29,7 @@ struct member {
     /* Number of real keys at the start of `keys`; the rest stand for scripts. */
     uint32_t named_count;
     /* As in its member_order. */
-    bool sends_commands;
+    enum pipeline_group kind;
     bool shows_version;
     bool halts;
     struct member_key keys[];
@@ -110,7 +110,8 @@ void queue_wake(struct grouping *grouping, struct member_queue *queue);
 
 /* ---- commit_group.c ---- */
 
-/* Starts a group of the queue's first waiting members. */
+/* Starts a group of the queue's first waiting members. A member that has only joined to keep the
+ * order of its pipeline goes back there if it would be alone. */
 void commit_group_start(struct grouping *grouping, struct member_queue *queue);
 void commit_group_cancel(struct commit_group *group, struct member *member);
 /* Asserts the group's invariants. Returns the bytes of its members. */

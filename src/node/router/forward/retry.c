@@ -16,7 +16,7 @@
 
 bool request_is_retryable(const struct node_request *request)
 {
-    /* The coordinator must know of every copy of a DECIDE_COMMANDS. */
+    /* The coordinator must know of every copy of a DECIDE_COMMANDS, with a request id or not. */
     return request_is_write(request) && !request_is_remote(request) &&
            request->request.op != OP_DECIDE_COMMANDS &&
            (request->request.request_id.size > 0 || request_has_origin(request) ||
@@ -28,7 +28,7 @@ void request_handle_unknown(struct router *router, struct node_request *request)
     Q_CHECK(request_is_write(request));
     timing_charge(router, request, TIME_LEADER);
     /* With a request id, a second attempt cannot apply the write twice. */
-    if (request->request.request_id.size > 0 && !request_is_remote(request)) {
+    if (request->request.request_id.size > 0 && request_is_retryable(request)) {
         Q_MARK(REQUEST_SECOND_TRY);
         request->maybe_executed = true;
         request_unlink_state(router, request);

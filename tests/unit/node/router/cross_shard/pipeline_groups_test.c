@@ -6,6 +6,7 @@
 #include "harness/root_world.h"
 #include "node/router/cross_shard/stats.h"
 #include "node/router/dispatch/dispatch.h"
+#include "node/router/forward/forwarding.h"
 #include "node/router/lifecycle.h"
 #include "unit/node/router/caller.h"
 
@@ -170,6 +171,28 @@ TEST(no_write_takes_effect_while_an_earlier_one_cannot)
     close_all();
 }
 
+/* A transaction across shards has lower limits than a command, and fetches its rows. The shard that
+ * is down is the home of the first group, and has no lock to show that. */
+TEST(a_command_whose_group_falls_apart_runs_in_its_own_shard)
+{
+    static const char *const CASES[][2] = {{"INCR a; INCR b; INCR c; INCR b", "1; 1; 1; 2"},
+                                           {"INCR a; INCR b; INCR a; INCR c", "1; 1; 2; 1"},
+                                           {"INCR a; GETDEL b; INCR c; INCR b", "1; 0; 1; 1"}};
+    for (size_t i = 0; i < 3; i++) {
+        open_three_shards();
+        isolate(&world, node_of("b"), true);
+        send_all(CASES[i][0]);
+        EXPECT(answer_says(&world, &caller.answers[0], "1"));
+        const struct replica *own =
+            groups_replica(world.places[node_of("a")].node->groups, shard_of("a"));
+        EXPECT(request_peek_op(raft_log_at(&own->raft.log, entries_in("a"))->payload) == OP_INCRBY);
+        EXPECT(node_says(&world, caller.node, "GET c", "0"));
+        isolate(&world, node_of("b"), false);
+        EXPECT(replies_are(CASES[i][1]));
+        close_all();
+    }
+}
+
 TEST(reads_and_pops_share_a_group_with_writes)
 {
     open_three_shards();
@@ -179,14 +202,20 @@ TEST(reads_and_pops_share_a_group_with_writes)
     close_all();
 }
 
+/* The ids of all commands have the same time. */
+static void send_with_id(const char *command, size_t number)
+{
+    char id[32];
+    (void)snprintf(id, sizeof id, "%llu-%zu", (unsigned long long)WORLD_WALL_MS, number);
+    (void)caller_send_with_id(&caller, command, id);
+}
+
 static void send_with_ids(void)
 {
     static const char *const COMMANDS[] = {"INCR a", "INCR b", "INCR a",
                                            "INCR c", "INCR a", "INCR b"};
     for (size_t i = 0; i < 6; i++) {
-        char id[32];
-        (void)snprintf(id, sizeof id, "%llu-%zu", (unsigned long long)WORLD_WALL_MS, i);
-        (void)caller_send_with_id(&caller, COMMANDS[i], id);
+        send_with_id(COMMANDS[i], i);
     }
 }
 
@@ -202,6 +231,19 @@ TEST(writes_with_request_ids_form_groups_and_run_once)
         EXPECT(stats().groups == 2 && node_says(&world, 1, "MGET a b c", "3 2 1"));
         close_all();
     }
+}
+
+/* The id of a write to several keys takes a row of its own, and an entry evicts only a few. */
+TEST(a_group_adds_no_more_rows_of_request_ids_than_it_evicts)
+{
+    open_three_shards();
+    send_all("INCR b; INCR c; INCR b");
+    for (size_t i = 0; i < 7; i++) {
+        send_with_id("DEL {a}x {a}y", i);
+    }
+    EXPECT(replies_are("1; 1; 2; 0; 0; 0; 0; 0; 0; 0"));
+    EXPECT(stats().groups == 1 && stats().grouped == 9);
+    close_all();
 }
 
 TEST(a_version_that_a_client_sees_belongs_to_one_write)
@@ -262,6 +304,21 @@ TEST(a_late_copy_of_a_decision_does_not_run_again)
     world_run_for(&world, 100);
     deliver_kept();
     EXPECT(node_says(&world, 1, "MGET a b c", "3 2 1"));
+    close_all();
+}
+
+/* The decision carries the request id of one command, which does not protect the others. */
+TEST(a_late_copy_of_a_decision_with_a_request_id_does_not_run_again)
+{
+    open_three_shards();
+    send_all(COUNTING);
+    send_with_id("INCR {a}once", 0);
+    keep_first(OP_DECIDE_COMMANDS);
+    forward_peer_lost(world.places[caller.node].node->router, node_of("a"));
+    EXPECT(replies_are(COUNTED "; 1"));
+    world_run_for(&world, 100);
+    deliver_kept();
+    EXPECT(node_says(&world, 1, "MGET a b c {a}once", "3 2 1 1"));
     close_all();
 }
 
