@@ -155,7 +155,8 @@ def random_command(draw, only_short):
              ("ZADD", key, n, n), ("SADD", key, n), ("EXPIRE", key, 1000), ("PERSIST", key)]
     others = [("GET", key), ("LPOP", key), ("GETDEL", key), ("LRANGE", key, 0, -1), ("TYPE", key),
               ("MSET", key, n, other, n), ("MGET", key, other), ("DBSIZE",), ("NOSUCH",),
-              ("GET",), ("ZSCORE", key, n), ("EVAL", "return redis.call('exists', KEYS[1])", 1, key)]
+              ("GET",), ("ZSCORE", key, n),
+              ("EVAL", "return redis.call('exists', KEYS[1])", 1, key)]
     return draw.choice(short if only_short else short + others)
 
 
