@@ -9,8 +9,9 @@ static bool is_tick(const struct raft_entry *entry)
 {
     struct request tick;
     struct bytes no_args;
-    return entry->kind == RAFT_ENTRY_COMMAND && request_peek_op(entry->payload) == OP_TICK &&
-           request_decode(entry->payload, &tick, &no_args) == Q_OK && tick.a == 0;
+    return entry->kind == RAFT_ENTRY_COMMAND && entry->payload.size > 0 &&
+           entry->payload.data[0] == OP_TICK &&
+           (request_decode(entry->payload, &tick, &no_args) != Q_OK || tick.a != 1);
 }
 
 void check_ticks(struct oracle *oracle,

@@ -17,11 +17,8 @@ bool request_has_short_reply(const struct request *request)
                                   OP_EXPIRE,      OP_DEL,         OP_SADD,    OP_SREM,  OP_HDEL,
                                   OP_HINCRBY,     OP_MSET,        OP_PERSIST, OP_LTRIM, OP_APPEND,
                                   OP_INCRBYFLOAT, OP_HINCRBYFLOAT};
-    static const enum command_id COMMANDS[] = {
-        CMD_ZADD,           CMD_ZINCRBY, CMD_ZREM,
-        CMD_XADD,           CMD_PFADD,   CMD_XACK,
-        CMD_SETBIT,         CMD_GEOADD,  CMD_ZREMRANGEBYSCORE,
-        CMD_ZREMRANGEBYRANK};
+    static const enum command_id COMMANDS[] = {CMD_ZADD,  CMD_ZINCRBY, CMD_ZREM,   CMD_XADD,
+                                               CMD_PFADD, CMD_XACK,    CMD_SETBIT, CMD_GEOADD};
     for (size_t i = 0; i < sizeof OPS / sizeof *OPS; i++) {
         if (request->op == OPS[i]) {
             return (request->flags & REQUEST_RETURN_OLD) == 0;

@@ -11,7 +11,8 @@
 
 #include "db/cross_shard/workspace.h"
 
-/* Whether the request is a write whose reply is short whatever its keys hold. */
+/* Whether the request is a write whose reply is short, and whose work is small, whatever its keys
+ * hold. */
 bool request_has_short_reply(const struct request *request);
 
 /* ---- in a shard: `commands` are those of a validated write set ---- */

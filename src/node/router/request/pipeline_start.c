@@ -115,6 +115,9 @@ static bool may_start(struct router *router, struct node_request *request, bool 
     request_move(request, REQUEST_HELD);
     if (is_head && barrier_holds_up(request)) {
         barrier_send(router, request);
+    } else if (!is_head && lanes_is_leaderless(router->ctx, request) &&
+               request->order.previous->state == REQUEST_FORWARDED) {
+        request->pipeline->window = 1; /* Waking all the others again would be in vain. */
     }
     return false;
 }

@@ -42,8 +42,9 @@ static bool takes_write_out_of_memory(struct router *router,
  * show its size, so a large decision waits too, but only briefly, because it holds those locks. */
 static bool needs_room(struct node_context *ctx, const struct node_request *request)
 {
-    if (request->request.op == OP_DECIDE) {
-        return request->body_size >= DECISION_LARGE &&
+    if (op_decides(request->request.op)) {
+        return (request->request.op == OP_DECIDE_COMMANDS ||
+                request->body_size >= DECISION_LARGE) &&
                request_waited_ms(ctx, request) < DECISION_WAIT_MS;
     }
     return request_is_client_write(request) &&
