@@ -97,14 +97,15 @@ static bool list_shards(struct backup *backup)
     const size_t count = json_array_size(json_object_get(backup->map, "shards"));
     backup->shards = heap_alloc((2 * count + 1) * sizeof *backup->shards);
     backup->format = RECORD_FORMAT_1;
+    const bool keeps_order = cluster_number(backup->map, "cluster_version") >= CLUSTER_VERSION_8;
     for (size_t i = 0; i < json_array_size(keyspaces); i++) {
         const json_t *keyspace = json_array_get(keyspaces, i);
         if (!backup_has_keyspace(backup, keyspace)) {
             continue;
         }
-        if (remote_snapshot_record_format(keyspace) == RECORD_FORMAT_2) {
-            backup->format = RECORD_FORMAT_2;
-        }
+        backup_need_format(backup, keeps_order && !is_leaderless(keyspace)
+                                       ? MANIFEST_FORMAT_ORDERED
+                                       : remote_snapshot_record_format(keyspace));
         add_shards(backup, keyspace, false);
         if (remote_snapshot_needs_share(keyspace) && !takes_rows(backup, keyspace)) {
             add_shards(backup, keyspace, true);

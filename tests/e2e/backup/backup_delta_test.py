@@ -88,7 +88,7 @@ def check_shares(engine):
             old, last = last, scene.after(last)
             expect(last["fetched"] < 0.04 * full["fetched"], (last, full))
             expect(last["stored"] < 0.02 * full["stored"], (last, full))
-            equal((delta_count(last), manifest(last)["format"]), (day, 4))
+            equal(delta_count(last), day)
             shutil.rmtree(old["directory"])
         same = scene.after(last)
         equal((same["stored"], delta_count(same)), (0, 2))
@@ -101,7 +101,7 @@ for each_engine in ("raft", "leaderless"):
         lambda engine=each_engine: check_shares(engine))
 
 
-@case("a full backup fetches each byte once, and has the lowest format that holds its records")
+@case("a full backup fetches each byte once, and a file has the lowest format for its records")
 def formats():
     with Scene() as scene:
         scene.fill(range(1000))
@@ -110,7 +110,8 @@ def formats():
                                           ("HEXPIRE", "a", 9000, "FIELDS", 1, "f")], 1):
             scene.client.ok(*command)
             backup = scene.backup()
-            equal(manifest(backup)["format"], number)
+            with open(f"{backup['directory']}/{shards(backup)[0]['file']:08}.shard", "rb") as file:
+                equal(file.read(10), b"QRTSHARD" + bytes([number, 0]))
             expect(backup["fetched"] < backup["stored"], backup)
 
 

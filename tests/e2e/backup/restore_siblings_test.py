@@ -98,7 +98,6 @@ def states():
         connection.ok("SET", "types", "string", "PXAT", hour_ms)
         connection.ok("Q.RESTORE", "types", "HASH", "field", "value")
     quorate(source, "backup", directory)
-    equal(format_of(directory), 2)
     target.start_all()
     contains(quorate(target, "restore", directory), "is restored and verified")
     with selected(target, SIBLINGS) as connection:
@@ -159,11 +158,12 @@ def rollback():
             equal(siblings(connection, "counted"), [b"10", b"25"])
 
 
-@case("a backup of plain raft keyspaces has format 1")
-def raft_only():
-    directory = new_directory() / "backup"
-    quorate(source, "backup", directory, "--keyspace", "default")
-    equal(format_of(directory), 1)
+@case("only a backup with a Raft keyspace has format 6")
+def formats():
+    for keyspace, number in ("default", 6), ("siblings", 2):
+        directory = new_directory() / "backup"
+        quorate(source, "backup", directory, "--keyspace", keyspace)
+        equal(format_of(directory), number)
 
 
 @case("Q.RESTORE can be repeated, and refuses what is malformed or not leaderless")

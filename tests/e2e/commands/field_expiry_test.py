@@ -1,6 +1,5 @@
 #!/usr/bin/python3
 """Hash fields that expire, in feeds, notifications, scripts, reshards, backups and imports."""
-import json
 
 import e2e_path  # noqa: F401
 from harness import (IO_LIMIT_S, QUORATE, STEADY_LEADERS, Dev, Resp, case, contains, equal, main,
@@ -96,7 +95,7 @@ def reshard_and_backup():
         soon = client.ok("HPEXPIRETIME", "mixed", "FIELDS", 2, "a", "b")
     backup = new_directory() / "backup"
     quorate(dev, "backup", backup, "--no-users")
-    equal(json.loads((backup / "manifest.json").read_text())["backup"]["format"], 3)
+    equal(max(path.read_bytes()[8] for path in backup.glob("*.shard")), 3, "the files' format")
     with Dev(1, options=["--", "--shards", "3"]) as target:
         quorate(target, "restore", backup)
         with Resp(target.resp(1)) as client:

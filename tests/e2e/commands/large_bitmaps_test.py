@@ -99,7 +99,7 @@ def backups():
         bits = fill(old.resp(1), ALL_BITS)
         tool(old, "backup", series, "--keep", 2)
         manifest = json.loads((series / "latest" / "manifest.json").read_text())["backup"]
-        equal((manifest["format"], len(manifest["keyspaces"][0]["data"][0]["deltas"])), (5, 1))
+        equal((manifest["format"], len(manifest["keyspaces"][0]["data"][0]["deltas"])), (6, 1))
         with Archive(old) as archive:
             later = fill(old.resp(1), ALL_BITS, "later")
             archive.catch_up()

@@ -264,7 +264,7 @@ TEST(later_formats_and_other_json_are_refused_by_name)
     scene_open(&scene);
     json_t *manifest = make_manifest(&scene, MANIFEST_FORMAT + 1);
     EXPECT(replace_manifest(&scene, manifest) == Q_OK);
-    EXPECT(strstr(load(&scene), "was written by a later version of quorate (format 6") != NULL);
+    EXPECT(strstr(load(&scene), "was written by a later version of quorate (format 7") != NULL);
     json_decref(manifest);
     manifest = make_manifest(&scene, MANIFEST_FORMAT);
     json_t *keyspace = json_array_get(json_object_get(manifest, "keyspaces"), 0);

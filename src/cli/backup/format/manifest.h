@@ -18,8 +18,10 @@
 /* A backup's format is the newest format among its records, and at least MANIFEST_FORMAT_CHAINS if
  * it has deltas, raw rows or files of other backups. */
 #define MANIFEST_FORMAT_CHAINS 4
-#define MANIFEST_FORMAT        5 /* The latest. */
-#define SHARD_DELTAS_MAX       30
+/* The Raft keyspaces of cluster version 8, whose small hashes and sets are in insertion order. */
+#define MANIFEST_FORMAT_ORDERED 6
+#define MANIFEST_FORMAT         6 /* The latest. */
+#define SHARD_DELTAS_MAX        30
 
 /* Stores the manifest, and returns the object store's result. */
 int manifest_store(struct object_store *store, const json_t *manifest);

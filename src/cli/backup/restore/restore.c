@@ -315,9 +315,13 @@ static bool is_finalized_enough(const struct restore *restore)
     return false;
 }
 
+/* Closes and creates the keyspaces. Changes nothing if the cluster's time is unknown. */
 static bool begin_writing(struct restore *restore)
 {
     const struct cluster_time time = cluster_time_ask(&restore->request->client, &restore->session);
+    if (time.told_ms == 0 || !restore_close_first(restore) || !restore_make_keyspaces(restore)) {
+        return false;
+    }
     const uint64_t now_ms = cluster_time_now_ms(time);
     restore->writer = (struct restore_writer){.session = &restore->session,
                                               .time = time,
@@ -327,7 +331,7 @@ static bool begin_writing(struct restore *restore)
     if (restore->request->shifts_deadlines) {
         restore->shift_ms = now_ms - min_u64(now_ms, restore->source->time_ms);
     }
-    return time.told_ms != 0;
+    return true;
 }
 
 static bool restore_all(struct restore *restore)
@@ -340,7 +344,6 @@ static bool restore_all(struct restore *restore)
     restore_choose_marker(restore);
     bool is_done = restore->cluster != NULL && is_finalized_enough(restore) &&
                    (is_single ? restore_single_may_begin(restore) : restore_may_begin(restore)) &&
-                   restore_close_first(restore) && restore_make_keyspaces(restore) &&
                    begin_writing(restore);
     progress_begin(&restore->progress, request->client.errors, "restore");
     is_done = is_done && run_pass(restore, "restore", restore->total_keys, fill) &&
