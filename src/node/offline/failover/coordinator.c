@@ -235,6 +235,15 @@ static enum failover_step plan(struct zone_failover *failover, uint64_t now_ms)
         is_planned = false;
         (void)refuse(failover, FAILOVER_HAS_MAJORITY); /* The refusal follows the release. */
     }
+    const keyspace_id torn = is_planned ? failover->plan.torn_keyspace : KEYSPACE_NONE;
+    if (torn != KEYSPACE_NONE && !failover->proof.is_lossless) {
+        is_planned = false;
+        (void)refuse(failover, /* The refusal follows the release. */
+                     "keyspace %s was at the end of a reshard, and a failover could drop keys that "
+                     "the survivors have. Nothing was changed. Bring back what is missing, or stop "
+                     "the survivors, and use quorate recover plan --reshard and apply",
+                     cluster_map_keyspace(failover->plan.old_map, torn)->name.text);
+    }
     if (is_planned && (failover->proof.is_lossless || failover->options.allows_loss)) {
         attempt->kind = FAILOVER_APPLY;
         attempt->new_cluster_id = failover->plan.map->cluster_id;

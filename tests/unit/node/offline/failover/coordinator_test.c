@@ -2,10 +2,13 @@
  * nodes 3 and 4 are the zone west. Without --span-zones the cluster map has three voters, of which
  * west has one, so only the shard loses its majority. */
 #include "base/err.h"
+#include "harness/cluster_maps.h"
 #include "harness/node_inside.h"
 #include "harness/rescue_world.h"
+#include "harness/root_world.h"
 #include "node/control/map/removal.h"
 #include "node/groups/groups.h"
+#include "node/leaderless/inspect/replica_status.h"
 #include "node/offline/failover/coordinator.h"
 #include "node/offline/failover/survivor.h"
 #include "node/raft/replica.h"
@@ -377,6 +380,55 @@ TEST(a_stopped_node_that_its_own_zone_has_left_behind_rejoins)
     start(1);
     world_run_for(&world, 3000);
     EXPECT(node_at(1)->ctx->failure == Q_EGONE);
+    close_zones();
+}
+
+static bool has_filled_successor(node_id at)
+{
+    bool has = false;
+    for (size_t i = 0; i < node_leaderless_count(node_at(at)->leaderless); i++) {
+        struct leaderless_status status;
+        node_leaderless_status(node_at(at)->leaderless, i, &status);
+        has |= status.filled != 0;
+    }
+    return has;
+}
+
+/* Reshards a new leaderless keyspace until a new shard on node 3 has all writes under the seal. */
+static void reshard_until_filled(void)
+{
+    struct cluster_command command = {.kind = CLUSTER_COMMAND_CREATE,
+                                      .made_for = root_map(&world)->version,
+                                      .keyspace = maps_keyspace(1, CLUSTER_PLACEMENT_SLOTS, 1)};
+    command.keyspace.engine = CLUSTER_ENGINE_LEADERLESS;
+    command.keyspace.level = CLUSTER_LEVEL_CAUSAL;
+    command.keyspace.floor = CLUSTER_LEVEL_ONE;
+    command.keyspace.replication = 4;
+    REQUIRE(root_change(&world, 1, &command) == Q_OK);
+    world_run_for(&world, 2000);
+    command.kind = CLUSTER_COMMAND_RESHARD;
+    command.keyspace = *cluster_map_keyspace_by_number(root_map(&world), 1);
+    command.made_for = command.keyspace.changed;
+    command.keyspace.shard_count = 2;
+    REQUIRE(root_change(&world, 1, &command) == Q_OK);
+    for (int ms = 0; !has_filled_successor(3); ms++) {
+        REQUIRE(ms < 20000);
+        world_step(&world);
+    }
+}
+
+TEST(a_failover_with_loss_does_not_choose_between_the_shards_of_a_sealed_reshard)
+{
+    open_zones(0);
+    cut_zones(false);
+    world_run_for(&world, 4000);
+    reshard_until_filled();
+    cut_zones(true);
+    world_run_for(&world, 100);
+    reach(3, 4);
+    EXPECT(run_with_loss("east") == FAILOVER_REFUSED);
+    EXPECT(strstr(failover->text, "recover plan --reshard") != NULL);
+    EXPECT(!node_at(3)->ctx->is_stopped_for_failover && !node_at(4)->ctx->is_stopped_for_failover);
     close_zones();
 }
 
