@@ -475,6 +475,9 @@ def sim_suites(is_quick, is_long, debug):
     yield Suite("sim", "clients that mix every pair of features",
                 [sim, "--seeds", 1000 if is_long else 30, "--set", "mixed_focus=1", "--jobs", JOBS,
                  "--require-pairs"], judge_sim(0), LONG_LIMIT_S, takes_s=seeds / 5)
+    yield Suite("sim", "one sequence explains all commands",
+                [sim, "--seeds", 1000 if is_long else 30, "--set", "sequence_focus=1",
+                 "--jobs", JOBS], judge_sim(0), LONG_LIMIT_S, takes_s=seeds / 3)
     yield Suite("sim", "marks that one seed does not reach are named",
                 [sim, "--seeds", 1, "--require-marks"], judge_unreached)
     yield Suite("sim", "every seed that ever failed", [sim, "--seeds-file", "tests/seeds.txt"],

@@ -49,12 +49,12 @@ void features_draw_causal(struct sim_options *out, uint64_t seed)
     }
 }
 
-void features_draw_functions_and_mover(struct sim_options *out, uint64_t seed)
+void features_draw_extra_clients(struct sim_options *out, uint64_t seed)
 {
     struct prng prng;
     prng_init(&prng, hash_bytes_seeded(bytes_of_text("functions"), seed));
     out->functions = prng_chance(&prng, 1, 6);
-    out->mover = prng_chance(&prng, 1, 3);
+    const bool has_sequencers = prng_chance(&prng, 1, 3);
     out->expiry_hold = prng_chance(&prng, 1, 8);
     out->cachers = prng_chance(&prng, 1, 6);
     out->swapper =
@@ -64,6 +64,10 @@ void features_draw_functions_and_mover(struct sim_options *out, uint64_t seed)
     }
     if (prng_chance(&prng, 1, 4)) {
         out->command_slice_steps = (uint32_t)draw_log_uniform(&prng, 50, 1000);
+    }
+    if (has_sequencers && (out->shard_count > 1 || out->database != 0)) {
+        out->sequencer_count = (uint32_t)prng_between(&prng, 2, 3);
+        out->sequence_uses = features_draw_sequence_uses(&prng);
     }
 }
 

@@ -12,9 +12,9 @@
 void features_draw_clients(struct sim_options *out, uint64_t seed);
 /* Clients of a leaderless keyspace. */
 void features_draw_causal(struct sim_options *out, uint64_t seed);
-/* Functions, MOVE, SWAPDB, client caches and scripts that are suspended between time slices.
- * `database` must be drawn already. */
-void features_draw_functions_and_mover(struct sim_options *out, uint64_t seed);
+/* Functions, sequencers, SWAPDB, client caches and scripts that are suspended between time slices.
+ * `shard_count` and `database` must be drawn already. */
+void features_draw_extra_clients(struct sim_options *out, uint64_t seed);
 /* Clients whose pipelines are checked for order, and requests that often change nothing. The
  * numbers of nodes and replicas, and `steward_every_us`, must be drawn already. */
 void features_draw_pipeliners(struct sim_options *out, uint64_t seed);

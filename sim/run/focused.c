@@ -35,14 +35,15 @@ static void draw_repairs(struct sim_options *out, struct prng *prng)
 }
 
 /* Like draw_repairs, with nodes that forward writes and keep hints. Two databases are then on
- * different nodes, so that a fault can make only the second step of a MOVE fail. */
+ * different nodes, so that a fault can hit only one side of a MOVE. */
 static void draw_forwarding(struct sim_options *out, struct prng *prng)
 {
     draw_repairs(out, prng);
     out->node_count = 5;
     out->duration_us = 24 * SECOND;
     out->hints = true;
-    out->mover = true;
+    out->sequencer_count = 2;
+    out->sequence_uses = USES_DATABASES | USES_TRANSFERS;
     out->model_client_count = 1;
     out->database = 3;
     out->fault_interval_us[FAULT_KILL] = prng_between(prng, 4000, 8000) * MILLISECOND;
@@ -236,6 +237,11 @@ void focused_draw_mixed(struct sim_options *out)
     }
 }
 
+bool focused_is_sequence(uint64_t seed)
+{
+    return seed % 48 == 24 || seed % 48 == 26 || seed % 48 == 32;
+}
+
 void focused_draw_sequence(struct sim_options *out)
 {
     static const enum fault_class FAULTS[] = {
@@ -245,7 +251,7 @@ void focused_draw_sequence(struct sim_options *out)
     struct prng prng;
     prng_init(&prng, hash_bytes_seeded(bytes_of_text("sequence focus"), out->seed));
     out->sequence_focus = true;
-    out->sequencer_count = (uint32_t)prng_between(&prng, 3, 5);
+    out->sequencer_count = (uint32_t)prng_between(&prng, 3, 4);
     out->sequence_uses = features_draw_sequence_uses(&prng);
     out->operation_count = 1200;
     out->duration_us = 12 * SECOND;

@@ -11,6 +11,8 @@ bool focused_draw(struct sim_options *out);
 /* Changes the default options into those of a short run with little load besides the mixed clients,
  * which combine many features on one connection. */
 void focused_draw_mixed(struct sim_options *out);
+/* Whether the seed draws the following run by itself. */
+bool focused_is_sequence(uint64_t seed);
 /* Changes the default options into those of a short run whose only clients are sequencers, so that
  * they can count and flush all keys. */
 void focused_draw_sequence(struct sim_options *out);

@@ -280,6 +280,8 @@ bool option_changes_resolve(const struct option_changes *changes,
     const uint64_t catch_up = changes->values[option_find("catch_up")];
     /* Given options may add faults, under which the checks of a catch-up run do not hold. */
     const bool draws_catch_up = catch_up_is_drawn(seed) && option_changes_are_empty(changes);
+    /* They may also add clients, whose keys the FLUSHALL of a focused run would delete. */
+    const bool draws_sequence = focused_is_sequence(seed) && option_changes_are_empty(changes);
     if (changes->is_plain || changes->values[option_find("dialect")] != 0 ||
         changes->values[option_find("failovers")] != 0) {
         sim_options_plain(out, seed);
@@ -289,7 +291,7 @@ bool option_changes_resolve(const struct option_changes *changes,
     } else if (changes->values[option_find("mixed_focus")] != 0) {
         sim_options_plain(out, seed);
         focused_draw_mixed(out);
-    } else if (changes->values[option_find("sequence_focus")] != 0) {
+    } else if (changes->values[option_find("sequence_focus")] != 0 || draws_sequence) {
         sim_options_plain(out, seed);
         focused_draw_sequence(out);
     } else if (nodes > 0) {

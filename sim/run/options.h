@@ -106,7 +106,6 @@
     X(uint64_t, command_memory, "command_memory", 0, 1073741824, 0, "lowest limit; 0 = none")      \
     X(bool, evicts, "evicts", 0, 1, 0, "the steward runs a keyspace with eviction policies")       \
     X(bool, cachers, "cachers", 0, 1, 0, "clients that cache keys under CLIENT TRACKING")          \
-    X(bool, mover, "mover", 0, 1, 0, "a client that MOVEs keys to `database`")                     \
     X(bool, swapper, "swapper", 0, 1, 0, "clients that swap databases 14 and 15, and read one")    \
     X(uint32_t, rover_replication, "rover_replication", 0, 5, 0, "of their keyspace; 0 = drawn")   \
     X(bool, rover_strings, "rover_strings", 0, 1, 0, "they write no value that merges")            \
@@ -133,7 +132,7 @@
     X(bool, mixed_focus, "mixed_focus", 0, 1, 0, "draws a short run for them, without scenarios")  \
     X(uint32_t, sequencer_count, "sequencers", 0, SEQUENCERS_MAX, 0,                               \
       "clients whose commands must form one sequence")                                             \
-    X(uint32_t, sequence_uses, "sequence_uses", 0, 1023, 0, "their commands: enum sequence_use")   \
+    X(uint32_t, sequence_uses, "sequence_uses", 0, 2047, 0, "their commands: enum sequence_use")   \
     X(bool, sequence_focus, "sequence_focus", 0, 1, 0, "draws a short run with no other client")   \
     X(uint32_t, keys_per_class, "keys", 1, 8, 1, "of each class of the workload")                  \
     X(uint64_t, turn_delay_us, "turn_delay_us", 0, 1000000, 0, "gathers events before a turn")     \

@@ -415,7 +415,7 @@ void sim_options_draw(struct sim_options *out, uint64_t seed)
     features_draw_leases(out, seed);
     features_draw_pipeliners(out, seed);
     features_draw_commands(out, seed);
-    features_draw_functions_and_mover(out, seed);
+    features_draw_extra_clients(out, seed);
     features_draw_cross_shard(out, seed);
     features_draw_command_memory(out, seed);
     features_draw_eviction(out, seed);

@@ -1,9 +1,8 @@
 /* Commands on several keys at once: MGET, MSET, DEL and EXISTS over keys of any shards.
  *
- * They are not atomic across shards, so the history records one operation for each key, all with
- * the same times. What the reply says about each key is checked as if that key had been requested
- * alone. A part that the reply leaves open (which of three keys a DEL removed) has an unknown
- * outcome.
+ * The history goes key by key, so it records one operation for each key, all with the same times.
+ * A part that the reply leaves open (which of three keys a DEL removed) has an unknown outcome. The
+ * checker `sequence` tests that such commands are atomic.
  */
 #ifndef Q_SIM_WORKLOAD_MULTI_KEY_H
 #define Q_SIM_WORKLOAD_MULTI_KEY_H

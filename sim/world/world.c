@@ -626,7 +626,6 @@ struct world *world_new(const struct sim_options *options)
     tracking_clients_init(world);
     large_commands_init(world);
     work_limit_init(world);
-    move_key_init(world);
     swap_db_init(world);
     expiry_hold_init(world);
     cache_writers_init(world);

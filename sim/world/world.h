@@ -40,7 +40,6 @@
 #include "sim/workload/commands/functions.h"
 #include "sim/workload/commands/large_commands.h"
 #include "sim/workload/commands/model_client.h"
-#include "sim/workload/commands/move_key.h"
 #include "sim/workload/commands/pipeliner.h"
 #include "sim/workload/commands/pubsub.h"
 #include "sim/workload/commands/script_kill.h"
@@ -143,7 +142,6 @@ struct world {
     struct tracking_client cachers[CACHERS];
     struct large_commands large_commands;
     struct work_limit work_limit;
-    struct move_key mover;
     struct swap_db swapper;
     struct expiry_hold expiry_hold;
     struct cache_admin cache_admin;

@@ -79,14 +79,33 @@ void causal_asks(const struct causal *causal, struct causal_ask *ask)
     ask->known = causal->known[ask->key];
 }
 
+static void depend_on_client(struct causal *causal, size_t number, uint32_t client)
+{
+    causal->writes[number].past = causal->pasts[client];
+    causal->writes[number].past.words[number / 64] |= UINT64_C(1) << (number % 64);
+}
+
 uint32_t causal_write(struct causal *causal, const struct causal_ask *ask, bool is_deletion)
 {
     Q_CHECK(!causal_is_full(causal));
     const size_t number = causal->write_count++;
-    causal->writes[number] = (struct causal_write){
-        .key = ask->key, .is_deletion = is_deletion, .past = causal->pasts[ask->client]};
-    causal->writes[number].past.words[number / 64] |= UINT64_C(1) << (number % 64);
+    causal->writes[number] = (struct causal_write){.key = ask->key, .is_deletion = is_deletion};
+    depend_on_client(causal, number, ask->client);
     return (uint32_t)number;
+}
+
+uint32_t causal_write_behind(struct causal *causal,
+                             const struct causal_ask *ask,
+                             const struct causal_ask *earlier)
+{
+    const uint32_t number = causal_write(causal, ask, false);
+    merge_dependencies(&causal->writes[number].past, &causal->writes[earlier->write].past);
+    return number;
+}
+
+void causal_predecessor_ended(struct causal *causal, const struct causal_ask *ask)
+{
+    depend_on_client(causal, ask->write, ask->client);
 }
 
 /* The time of a Raft shard cannot be compared with the time of any other key. */

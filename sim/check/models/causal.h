@@ -79,6 +79,13 @@ bool causal_is_full(const struct causal *causal);
 void causal_asks(const struct causal *causal, struct causal_ask *ask);
 /* Records a new write and returns its number, which the client puts into the value. */
 uint32_t causal_write(struct causal *causal, const struct causal_ask *ask, bool is_deletion);
+/* The same for a write that is pipelined behind `earlier`, and so depends on it. */
+uint32_t causal_write_behind(struct causal *causal,
+                             const struct causal_ask *ask,
+                             const struct causal_ask *earlier);
+/* Call once the reply to the command before that write is recorded. The write then depends on what
+ * that command has read, and no longer on a write that has failed. */
+void causal_predecessor_ended(struct causal *causal, const struct causal_ask *ask);
 void causal_written(struct causal *causal,
                     const struct causal_ask *ask,
                     struct causal_version version);

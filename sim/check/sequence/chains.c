@@ -1,6 +1,13 @@
 #include "sim/check/sequence/chains.h"
 
+#include "base/min_max.h"
 #include "base/os/heap_array.h"
+
+/* The replies that have one token. Zeroed = none. */
+struct sightings {
+    uint32_t first_ended_stamp;
+    uint32_t last_sent_stamp;
+};
 
 /* Returns the next token of `text` from `*at` on, and moves `*at` past it; 0 at the end. Skips the
  * token 0. */
@@ -17,17 +24,33 @@ static uint32_t next_token(struct bytes text, size_t *at)
     return 0;
 }
 
-static uint32_t keys_of(const struct sequence_command *command)
+static void add_step(struct chains *chains,
+                     struct chain_link *link,
+                     const struct sequence_step *step)
 {
-    uint32_t keys = 0;
-    for (uint32_t i = 0; i < command->step_count; i++) {
-        const struct sequence_step *step = &command->steps[i];
-        keys |= 1U << step->key | 1U << step->other;
-        if (step->verb == STEP_KEYS || step->verb == STEP_SIZE || step->verb == STEP_FLUSH) {
-            keys |= ((1U << SEQUENCE_NAMES) - 1) << (step->key - step->key % SEQUENCE_NAMES);
-        }
+    const enum step_verb verb = step->verb;
+    uint32_t keys = 1U << step->key | 1U << step->other;
+    if (verb == STEP_KEYS || verb == STEP_SIZE || verb == STEP_FLUSH) {
+        keys = ((1U << SEQUENCE_NAMES) - 1) << (step->key - step->key % SEQUENCE_NAMES);
     }
-    return keys;
+    const bool clears = verb == STEP_SET || verb == STEP_DELETE || verb == STEP_FLUSH;
+    link->keys |= keys;
+    link->cleared_keys |= clears ? keys : 0;
+    link->is_blind &= clears || verb == STEP_MOVE || verb == STEP_COPY;
+    if (verb == STEP_COPY) {
+        chains->copied_names |=
+            1U << step->key % SEQUENCE_NAMES | 1U << step->other % SEQUENCE_NAMES;
+    }
+}
+
+/* Whether it is a removal, pop or move that has found nothing to do. */
+static bool is_idle_write(const struct chain_link *link)
+{
+    const struct sequence_command *command = &link->record.command;
+    return command->step_count == 1 && command->steps[0].verb >= STEP_TAKE &&
+           link->record.id_slot == 0 &&
+           (bytes_equal(link->reply, bytes_of_text("0")) ||
+            bytes_equal(link->reply, bytes_of_text("(nil)")));
 }
 
 static void add_link(struct chains *chains,
@@ -35,45 +58,48 @@ static void add_link(struct chains *chains,
                      const struct sequence_record *record)
 {
     const bool is_answered = record->outcome == SEQUENCE_ANSWERED;
-    const bool writes = sequence_command_writes(&record->command);
-    if (record->outcome == SEQUENCE_REFUSED || (!is_answered && !writes)) {
+    struct chain_link link = {.record = *record,
+                              .reply = bytes_of("", 0),
+                              .deadline = is_answered ? record->ended_stamp : DEADLINE_NONE,
+                              .writes = sequence_command_writes(&record->command),
+                              .is_blind = true,
+                              .may_skip = record->outcome == SEQUENCE_UNKNOWN};
+    if (record->outcome == SEQUENCE_REFUSED || (!is_answered && !link.writes)) {
         return;
+    }
+    if (record->reply_size > 0) {
+        link.reply =
+            bytes_of(buf_bytes(&sequence->replies).data + record->reply_from, record->reply_size);
+    }
+    for (uint32_t i = 0; i < record->command.step_count; i++) {
+        add_step(chains, &link, &record->command.steps[i]);
+    }
+    link.is_blind |= !is_answered;
+    if (is_idle_write(&link)) {
+        link.writes = false;
+        link.is_blind = false;
+        link.cleared_keys = 0;
     }
     struct chain *chain = &chains->all[record->command.connection];
     ARRAY_RESERVE(chain->links, chain->count, chain->capacity, 8);
-    chain->links[chain->count++] = (struct chain_link){
-        .record = *record,
-        .reply = record->reply_size > 0
-                     ? bytes_of(buf_bytes(&sequence->replies).data + record->reply_from,
-                                record->reply_size)
-                     : bytes_of("", 0),
-        .deadline = is_answered ? record->ended_stamp : DEADLINE_NONE,
-        .keys = keys_of(&record->command),
-        .writes = writes,
-        .may_skip = record->outcome == SEQUENCE_UNKNOWN};
+    chain->links[chain->count++] = link;
     chains->link_count++;
-    for (uint32_t i = 0; i < record->command.step_count; i++) {
-        const struct sequence_step *step = &record->command.steps[i];
-        if (step->verb == STEP_COPY) {
-            chains->copied_names |=
-                1U << step->key % SEQUENCE_NAMES | 1U << step->other % SEQUENCE_NAMES;
-        }
-    }
 }
 
-/* Notes the tokens in one reply. `seen_at` has each token's earliest stamp, or 0. */
+/* Notes the tokens in one reply. */
 static void add_witnesses(struct chains *chains,
                           struct witness witness,
                           uint32_t token_count,
-                          uint32_t *seen_at)
+                          struct sightings *by_token)
 {
     const struct chain_link *link = &chains->all[witness.chain].links[witness.index];
     size_t at = 0;
     for (uint32_t token = next_token(link->reply, &at); token != 0 && token <= token_count;
          token = next_token(link->reply, &at)) {
-        if (seen_at[token] == 0 || link->record.ended_stamp < seen_at[token]) {
-            seen_at[token] = link->record.ended_stamp;
-        }
+        struct sightings *seen = &by_token[token];
+        seen->first_ended_stamp =
+            (uint32_t)min_nonzero(seen->first_ended_stamp, link->record.ended_stamp);
+        seen->last_sent_stamp = (uint32_t)max_u64(seen->last_sent_stamp, link->record.sent_stamp);
         /* A repeat's reply may be a stored one, whose tokens are long gone. */
         if (link->record.command.repeats == 0) {
             witness.next = chains->first_witnesses[token];
@@ -85,12 +111,14 @@ static void add_witnesses(struct chains *chains,
 }
 
 /* Once a repeat was sent, a token does not tell which of the two attempts has stored it. */
-static void apply_sightings(struct chain_link *link, const uint32_t *seen_at)
+static void apply_sightings(struct chain_link *link, const struct sightings *by_token)
 {
     struct sequence_record *record = &link->record;
     for (uint32_t i = 0; i < record->command.step_count; i++) {
         struct sequence_step *step = &record->command.steps[i];
-        const uint32_t stamp = seen_at[step->token];
+        const uint32_t stamp = by_token[step->token].first_ended_stamp;
+        link->seen_until =
+            (uint32_t)max_u64(link->seen_until, by_token[step->token].last_sent_stamp);
         if (stamp == 0) {
             step->token = 0;
         } else if (record->id_slot == 0 || stamp < record->repeated_stamp) {
@@ -113,27 +141,27 @@ static void pass_deadlines_back(struct chain *chain)
 
 void chains_init(struct chains *chains, const struct sequence *sequence)
 {
-    const size_t by_token_size = ((size_t)sequence->token_count + 1) * sizeof(uint32_t);
+    const size_t token_end = (size_t)sequence->token_count + 1;
     *chains = (struct chains){.count = sequence->connection_count};
     chains->all = heap_alloc(((size_t)chains->count + 1) * sizeof *chains->all);
-    chains->first_witnesses = heap_alloc(by_token_size);
+    chains->first_witnesses = heap_alloc(token_end * sizeof *chains->first_witnesses);
     for (size_t i = 0; i < sequence->count; i++) {
         add_link(chains, sequence, &sequence->records[i]);
     }
-    uint32_t *seen_at = heap_alloc(by_token_size);
+    struct sightings *by_token = heap_alloc(token_end * sizeof *by_token);
     for (uint32_t chain = 0; chain < chains->count; chain++) {
         for (uint32_t i = 0; i < chains->all[chain].count; i++) {
             add_witnesses(chains, (struct witness){.chain = chain, .index = i},
-                          sequence->token_count, seen_at);
+                          sequence->token_count, by_token);
         }
     }
     for (uint32_t chain = 0; chain < chains->count; chain++) {
         for (uint32_t i = 0; i < chains->all[chain].count; i++) {
-            apply_sightings(&chains->all[chain].links[i], seen_at);
+            apply_sightings(&chains->all[chain].links[i], by_token);
         }
         pass_deadlines_back(&chains->all[chain]);
     }
-    heap_free(seen_at);
+    heap_free(by_token);
 }
 
 void chains_deinit(struct chains *chains)

@@ -17,9 +17,12 @@ struct chain_link {
     struct bytes reply; /* Borrowed from the history. */
     /* The stamp before which it, or a later command of its chain, has taken effect. */
     uint32_t deadline;
-    uint32_t keys; /* A bit for each key that it reads or writes. */
-    bool writes;
-    bool may_skip;  /* Its chain may go on without it. */
+    uint32_t keys;         /* A bit for each key that it reads or writes. */
+    uint32_t cleared_keys; /* Those of them whose tokens it removes, whatever they are. */
+    uint32_t seen_until;   /* When the last command was sent that has seen its tokens; 0 = none. */
+    bool writes;           /* False also if its reply shows that it has changed nothing. */
+    bool is_blind;         /* Its reply, if it has one, says little about the state. */
+    bool may_skip;         /* Its chain may go on without it. */
     bool is_likely; /* It may be skipped, but a command in doubt right behind it has happened. */
 };
 

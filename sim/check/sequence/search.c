@@ -1,22 +1,33 @@
 /* Implements sequence_check: a best-first search for an interleaving of the chains of chains.h.
  *
  * A node of the search is a position in each chain, and the model's state. As in Lowe's form of the
- * Wing and Gong search, no node is visited twice. Four rules keep it short:
+ * Wing and Gong search, no node is visited twice. These rules keep it short:
  * - A read that fits is placed at once, without alternatives.
  * - No command removes a token that a command still to come has seen.
+ * - A write waits if it would spoil the state that another chain seems to need.
  * - A write in doubt that nobody has seen is a guess, and costs as much as going back by many
  *   commands. Otherwise each dead end would try all subsets of such writes.
  * - A guess is made as late as possible: right before a command with which it shares a key.
  * None of them rules out a sequence.
+ *
+ * After an early wrong choice, the search would still try all orders of the commands behind it. So
+ * when it stalls, it takes turns with short *dives*. A dive is a fresh search that undoes some
+ * writes to a key at which the longest sequence is stuck, and prefers the chains in a random order.
  */
 #include "base/hash.h"
 #include "base/os/heap_array.h"
+#include "base/prng.h"
 #include "sim/check/history/seen.h"
 #include "sim/check/sequence/chains.h"
 #include "sim/check/sequence/model.h"
 
 /* The search gives up after so many runs of the model. */
-#define RUNS_MAX 1000000
+#define RUNS_MAX 4000000
+/* The patience of the exhaustive search, and the least of a dive. */
+#define PATIENCE_RUNS      3000
+#define DIVE_PATIENCE_RUNS 100
+/* One turn in so many is that of the exhaustive search. */
+#define TURNS_IN_ROUND 8
 /* A guess is late once so many commands and replies have followed its command. */
 #define LATE_STAMPS 160
 /* The score of the first node. It leaves room for the costs of guesses. */
@@ -31,10 +42,14 @@ static const uint32_t STAGE_COSTS[STAGES] = {0, 16, 28};
 struct search_node {
     struct search_node *next_queued;
     struct search_node *next_made;
+    const struct search_node *parent;
     enum stage stage;
     uint32_t placed_count; /* Commands placed that are no guesses. */
+    uint32_t last_chain;   /* That of the last command. */
     /* The rest identifies the node. */
     struct redis_state state;
+    /* In a dive: a chain, plus one, that waits until another has written its next keys. */
+    uint32_t barred_chain;
     uint32_t guessed_chain; /* The chain of the last command if that was a guess, plus one. */
     uint16_t positions[];   /* By chain: the index of its next command. */
 };
@@ -42,40 +57,51 @@ struct search_node {
 struct candidate {
     uint32_t chain;
     uint32_t index;
-    uint32_t deadline;
+    uint64_t rank; /* The lowest is tried first. */
+};
+
+/* The nodes of the exhaustive search, or of a dive. */
+struct frontier {
+    struct seen seen;
+    struct search_node **queues; /* Owned; a stack for each score. */
+    uint32_t top_score;          /* No queue above it has a node. */
+    uint32_t longest;            /* The highest placed_count. */
+    uint64_t patience;           /* Its turn ends after so many runs without a longer sequence. */
+    uint64_t dive;               /* Random; 0 for the exhaustive search. */
 };
 
 struct search {
     struct chains chains;
     struct redis_model model;
-    struct seen seen;
+    struct frontier *frontier; /* The one whose turn it is. */
     size_t node_size;
-    struct search_node *made;    /* Owned list. */
-    struct search_node *trial;   /* Owned: where a successor is worked out. */
-    struct search_node **queues; /* Owned; a stack for each score. */
-    uint32_t top_score;          /* No queue above it has a node. */
+    struct search_node *made;  /* Owned list. */
+    struct search_node *trial; /* Owned: where a successor is worked out. */
     const struct search_node *furthest;
-    struct candidate *candidates; /* Owned; the latest deadline first. */
+    struct candidate *candidates; /* Owned; the highest rank first. */
     size_t candidate_count;
     uint64_t run_count;
+    uint64_t stalls_at; /* The run_count at which the turn ends. */
 };
 
-static void enqueue(struct search *search, struct search_node *node, uint32_t score)
+enum result { RESULT_OPEN, RESULT_FOUND, RESULT_EXHAUSTED };
+
+static void enqueue(struct frontier *frontier, struct search_node *node, uint32_t score)
 {
-    node->next_queued = search->queues[score];
-    search->queues[score] = node;
-    search->top_score = score > search->top_score ? score : search->top_score;
+    node->next_queued = frontier->queues[score];
+    frontier->queues[score] = node;
+    frontier->top_score = score > frontier->top_score ? score : frontier->top_score;
 }
 
 /* Takes a node with the highest score, which is then `top_score`. NULL if there is none. */
-static struct search_node *dequeue(struct search *search)
+static struct search_node *dequeue(struct frontier *frontier)
 {
-    while (search->top_score > 0 && search->queues[search->top_score] == NULL) {
-        search->top_score--;
+    while (frontier->top_score > 0 && frontier->queues[frontier->top_score] == NULL) {
+        frontier->top_score--;
     }
-    struct search_node *node = search->queues[search->top_score];
+    struct search_node *node = frontier->queues[frontier->top_score];
     if (node != NULL) {
-        search->queues[search->top_score] = node->next_queued;
+        frontier->queues[frontier->top_score] = node->next_queued;
     }
     return node;
 }
@@ -85,7 +111,8 @@ static void keep_trial(struct search *search, uint32_t score)
 {
     const struct bytes identity =
         bytes_of(&search->trial->state, search->node_size - offsetof(struct search_node, state));
-    if (!seen_add(&search->seen, hash_bytes_seeded(identity, 1), hash_bytes_seeded(identity, 2))) {
+    if (!seen_add(&search->frontier->seen, hash_bytes_seeded(identity, 1),
+                  hash_bytes_seeded(identity, 2))) {
         return;
     }
     struct search_node *node = heap_alloc_raw(search->node_size);
@@ -93,10 +120,14 @@ static void keep_trial(struct search *search, uint32_t score)
     node->stage = STAGE_SURE;
     node->next_made = search->made;
     search->made = node;
-    if (search->furthest == NULL || node->placed_count > search->furthest->placed_count) {
+    if (search->furthest == NULL || node->placed_count >= search->furthest->placed_count) {
         search->furthest = node;
     }
-    enqueue(search, node, score);
+    if (node->placed_count > search->frontier->longest) {
+        search->frontier->longest = node->placed_count;
+        search->stalls_at = search->run_count + search->frontier->patience;
+    }
+    enqueue(search->frontier, node, score);
 }
 
 /* ---- successors ---- */
@@ -125,10 +156,17 @@ static uint32_t find_horizon(const struct search *search, const struct search_no
     return horizon;
 }
 
+/* Commands are tried in the order of their deadlines, which a dive shifts for each chain. */
 static void add_candidate(struct search *search, struct candidate candidate)
 {
+    const uint64_t dive = search->frontier->dive;
+    candidate.rank = link_of(search, candidate)->deadline;
+    if (dive != 0) {
+        const struct bytes chain = bytes_of(&candidate.chain, sizeof candidate.chain);
+        candidate.rank += hash_bytes_seeded(chain, dive) % (UINT64_C(16) << dive % 8);
+    }
     size_t at = search->candidate_count++;
-    for (; at > 0 && search->candidates[at - 1].deadline <= candidate.deadline; at--) {
+    for (; at > 0 && search->candidates[at - 1].rank <= candidate.rank; at--) {
         search->candidates[at] = search->candidates[at - 1];
     }
     search->candidates[at] = candidate;
@@ -166,7 +204,7 @@ static void find_in_chain(struct search *search,
                        : is_late ? STAGE_LATE_GUESS
                                  : STAGE_GUESS) &&
             (is_guess(link) || (link->keys & wanted_keys) != 0)) {
-            add_candidate(search, (struct candidate){number, i, link->deadline});
+            add_candidate(search, (struct candidate){.chain = number, .index = i});
         }
         if (!link->may_skip) {
             return;
@@ -180,7 +218,9 @@ static void find_candidates(struct search *search, const struct search_node *nod
     const uint32_t horizon = find_horizon(search, node);
     search->candidate_count = 0;
     for (uint32_t i = 0; i < search->chains.count; i++) {
-        find_in_chain(search, node, stage, i, horizon);
+        if (node->barred_chain != i + 1) {
+            find_in_chain(search, node, stage, i, horizon);
+        }
     }
 }
 
@@ -190,6 +230,13 @@ static bool try_next(struct search *search, const struct search_node *node, stru
     const struct chain_link *link = link_of(search, next);
     struct search_node *trial = search->trial;
     memcpy(trial, node, search->node_size);
+    trial->parent = node;
+    trial->last_chain = next.chain;
+    if (node->barred_chain != 0 && link->writes) {
+        const uint32_t barred = node->barred_chain - 1;
+        const uint32_t keys = search->chains.all[barred].links[node->positions[barred]].keys;
+        trial->barred_chain = (link->keys & keys) != 0 ? 0 : node->barred_chain;
+    }
     trial->positions[next.chain] = (uint16_t)(next.index + 1);
     trial->placed_count += !is_guess(link);
     trial->guessed_chain = is_guess(link) ? next.chain + 1 : 0;
@@ -198,6 +245,49 @@ static bool try_next(struct search *search, const struct search_node *node, stru
     return (link->record.outcome != SEQUENCE_ANSWERED ||
             bytes_equal(buf_bytes(&search->model.reply), link->reply)) &&
            !chains_await_any(&search->chains, trial->positions, buf_bytes(&search->model.removed));
+}
+
+/* Whether the chain has a command that should probably precede `write`: its next one on the same
+ * keys fits now, or one would remove the write's tokens before they are seen. */
+static bool has_prior_claim(struct search *search,
+                            const struct search_node *node,
+                            uint32_t number,
+                            const struct chain_link *write)
+{
+    const struct chain *chain = &search->chains.all[number];
+    bool is_first = true;
+    for (uint32_t i = node->positions[number];
+         i < chain->count && chain_link_is_required(&chain->links[i]) &&
+         chain->links[i].record.sent_stamp < write->deadline;
+         i++) {
+        const struct chain_link *link = &chain->links[i];
+        if ((link->cleared_keys & write->keys) != 0 && link->deadline < write->seen_until) {
+            return true;
+        }
+        if (is_first && (link->keys & write->keys) != 0 && !link->is_blind) {
+            struct redis_state state = node->state;
+            search->run_count++;
+            redis_model_run(&search->model, &state, &link->record.command, link->record.id_slot);
+            if (bytes_equal(buf_bytes(&search->model.reply), link->reply)) {
+                return true;
+            }
+        }
+        is_first &= (link->keys & write->keys) == 0;
+    }
+    return false;
+}
+
+static bool seems_early(struct search *search,
+                        const struct search_node *node,
+                        struct candidate next)
+{
+    const bool ignores_claims = search->frontier->dive % 3 != 0; /* They can mislead. */
+    for (uint32_t i = 0; i < search->chains.count && !ignores_claims; i++) {
+        if (i != next.chain && has_prior_claim(search, node, i, link_of(search, next))) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static bool is_next_read(const struct search *search,
@@ -221,12 +311,14 @@ static void expand(struct search *search, struct search_node *node, uint32_t sco
     for (size_t i = 0; i < search->candidate_count; i++) {
         const struct candidate next = search->candidates[i];
         if (!is_next_read(search, node, next) && try_next(search, node, next)) {
-            keep_trial(search, score + !is_guess(link_of(search, next)));
+            const bool is_good =
+                !is_guess(link_of(search, next)) && !seems_early(search, node, next);
+            keep_trial(search, score + is_good);
         }
     }
     if (++node->stage < STAGES) {
         const uint32_t cost = STAGE_COSTS[node->stage];
-        enqueue(search, node, score > cost ? score - cost : 0);
+        enqueue(search->frontier, node, score > cost ? score - cost : 0);
     }
 }
 
@@ -283,17 +375,91 @@ static void report(struct search *search, bool is_proven, struct violation *viol
 
 /* ---- the search ---- */
 
+/* Gives `frontier` the turn, with a copy of `trial` as its only node. */
+static void frontier_init(struct search *search,
+                          struct frontier *frontier,
+                          uint64_t dive,
+                          uint64_t patience)
+{
+    const size_t score_count = FIRST_SCORE + (size_t)search->chains.link_count + 1;
+    *frontier = (struct frontier){.queues = heap_alloc(score_count * sizeof(struct search_node *)),
+                                  .patience = patience,
+                                  .dive = dive};
+    search->frontier = frontier;
+    keep_trial(search, FIRST_SCORE);
+}
+
+static void frontier_deinit(struct frontier *frontier)
+{
+    heap_free(frontier->queues);
+    seen_deinit(&frontier->seen);
+}
+
+static enum result take_turn(struct search *search)
+{
+    search->stalls_at = search->run_count + search->frontier->patience;
+    while (search->run_count < search->stalls_at) {
+        struct search_node *node = dequeue(search->frontier);
+        if (node == NULL || find_horizon(search, node) == DEADLINE_NONE) {
+            return node == NULL ? RESULT_EXHAUSTED : RESULT_FOUND;
+        }
+        expand(search, node, search->frontier->top_score);
+    }
+    return RESULT_OPEN;
+}
+
+/* Mostly the keys of a command at which the longest sequence is stuck. */
+static uint32_t draw_suspect_keys(struct search *search, struct prng *prng)
+{
+    find_candidates(search, search->furthest, STAGE_SURE);
+    if (search->candidate_count == 0 || prng_chance(prng, 1, 8)) {
+        return UINT32_MAX;
+    }
+    return link_of(search, search->candidates[prng_below(prng, search->candidate_count)])->keys;
+}
+
+/* Makes `trial` the node before a recent write to suspect keys, which it mostly bars. */
+static void draw_start(struct search *search, struct prng *prng)
+{
+    const uint32_t keys = draw_suspect_keys(search, prng);
+    const uint64_t writes_max = UINT64_C(4) << prng_below(prng, 5);
+    uint64_t writes_left = prng_between(prng, 1, writes_max);
+    const struct search_node *start = search->furthest;
+    uint32_t chain = 0;
+    for (; writes_left > 0 && start->parent != NULL; start = start->parent) {
+        chain = start->last_chain;
+        const struct chain_link *link =
+            &search->chains.all[chain].links[start->positions[chain] - 1];
+        writes_left -= link->writes && (link->keys & keys) != 0 ? 1 : 0;
+    }
+    memcpy(search->trial, start, search->node_size);
+    search->trial->barred_chain = writes_left == 0 && prng_chance(prng, 3, 4) ? chain + 1 : 0;
+}
+
+/* Each doubling of the patience is half as likely. */
+static enum result dive(struct search *search, struct prng *prng)
+{
+    draw_start(search, prng);
+    const uint64_t patience = (uint64_t)DIVE_PATIENCE_RUNS
+                              << __builtin_ctzll(prng_next(prng) | 128);
+    struct frontier *exhaustive = search->frontier;
+    struct frontier frontier;
+    frontier_init(search, &frontier, prng_between(prng, 1, UINT32_MAX), patience);
+    const enum result result = take_turn(search);
+    frontier_deinit(&frontier);
+    search->frontier = exhaustive;
+    return result == RESULT_FOUND ? RESULT_FOUND : RESULT_OPEN;
+}
+
 static void search_init(struct search *search, const struct sequence *sequence)
 {
     *search = (struct search){.model = {.width = sequence->width}};
     chains_init(&search->chains, sequence);
-    const size_t link_count = search->chains.link_count;
     search->model.copied_names = search->chains.copied_names;
     search->node_size = sizeof(struct search_node) + search->chains.count * sizeof(uint16_t);
     search->trial = heap_alloc(search->node_size);
-    search->queues = heap_alloc((FIRST_SCORE + link_count + 1) * sizeof(struct search_node *));
-    search->candidates = heap_alloc((link_count + 1) * sizeof *search->candidates);
-    keep_trial(search, FIRST_SCORE);
+    search->candidates =
+        heap_alloc(((size_t)search->chains.link_count + 1) * sizeof *search->candidates);
 }
 
 static void search_deinit(struct search *search)
@@ -304,9 +470,7 @@ static void search_deinit(struct search *search)
         heap_free(node);
     }
     heap_free(search->trial);
-    heap_free(search->queues);
     heap_free(search->candidates);
-    seen_deinit(&search->seen);
     redis_model_deinit(&search->model);
     chains_deinit(&search->chains);
 }
@@ -314,20 +478,20 @@ static void search_deinit(struct search *search)
 uint64_t sequence_check(const struct sequence *sequence, struct violation *violation)
 {
     struct search search;
+    struct frontier exhaustive;
+    struct prng prng;
     search_init(&search, sequence);
-    struct search_node *node = dequeue(&search);
-    while (node != NULL && find_horizon(&search, node) != DEADLINE_NONE) {
-        if (search.run_count >= RUNS_MAX) {
-            report(&search, false, violation);
-            break;
-        }
-        expand(&search, node, search.top_score);
-        node = dequeue(&search);
+    frontier_init(&search, &exhaustive, 0, PATIENCE_RUNS);
+    prng_init(&prng, sequence->count);
+    enum result result = RESULT_OPEN;
+    for (uint32_t turn = 0; result == RESULT_OPEN && search.run_count < RUNS_MAX; turn++) {
+        result = turn % TURNS_IN_ROUND == 0 ? take_turn(&search) : dive(&search, &prng);
     }
-    if (node == NULL) {
-        report(&search, true, violation);
+    if (result != RESULT_FOUND) {
+        report(&search, result == RESULT_EXHAUSTED, violation);
     }
     const uint64_t run_count = search.run_count;
+    frontier_deinit(&exhaustive);
     search_deinit(&search);
     return run_count;
 }

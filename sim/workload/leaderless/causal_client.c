@@ -441,6 +441,7 @@ static void take_turn(struct causal_client *client)
     draw_operation(client);
     begin_session(client);
     send_operation(client);
+    causal_client_pipeline_write(client);
 }
 
 /* ---- the connection ---- */
@@ -546,9 +547,10 @@ void causal_client_wake(struct causal_client *client, const struct event *event)
     }
     buf_clear(&client->request);
     client->greetings = 0;
+    client->pipelined.write = 0;
     hint_audit_ask(client);
     take_turn(client);
-    client->replies_due = client->greetings + 1;
+    client->replies_due = client->greetings + (client->pipelined.write != 0 ? 2 : 1);
     client->connection++;
     push(client, EVENT_CAUSAL_REQUEST, prng_below(&client->prng, 500));
     push(client, EVENT_CAUSAL_TIMEOUT,
@@ -759,6 +761,7 @@ void causal_client_collect(struct causal_client *client)
             }
         } else {
             end_operation(client, &reply);
+            causal_client_await_pipelined(client);
         }
         buf_trim(output, consumed);
     }

@@ -56,7 +56,8 @@ struct causal_client {
     uint32_t greetings;   /* Outstanding replies to the setup commands. */
     uint32_t replies_due; /* All outstanding replies. */
     struct causal_ask ask;
-    bool goes_on;         /* The next operation follows at once, in the other keyspace. */
+    struct causal_ask pipelined; /* A write sent behind `ask`; its `write` is 0 if there is none. */
+    bool goes_on;                /* The next operation follows at once, in the other keyspace. */
     uint32_t key_to_read; /* A key that another client has just written, to read next; 0 = none. */
     bool is_deletion;
     bool is_merging;  /* The operation is on a CRDT: see `merged_ask`. */
@@ -100,6 +101,13 @@ void causal_client_wake_after(struct causal_client *client, uint64_t delay_us);
 bool causal_client_is_idle(const struct causal_client *client);
 /* Whether the final read of every key is done. */
 bool causal_clients_are_closed(const struct world *world);
+
+/* ---- causal_pipeline.c ---- */
+
+/* May add a write to the request, behind the operation in `ask`. */
+void causal_client_pipeline_write(struct causal_client *client);
+/* Call after the reply to `ask`. Makes that write, if there is one, the new `ask`. */
+void causal_client_await_pipelined(struct causal_client *client);
 
 /* ---- causal_erasure.c ---- */
 

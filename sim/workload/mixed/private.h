@@ -91,12 +91,12 @@ struct mixed_write {
 /* What the replies so far say about a connection. RESET zeroes it. */
 struct mixed_model {
     enum on_error on_error;
-    list_set halted_lists; /* No later write to one of these may run. */
     /* No command on keys with this or a higher number may run; 0 = not halted. */
     uint32_t halted_from;
     uint32_t topics; /* One bit for each enum mixed_topic. */
     list_set cached; /* Lists whose length was read under tracking, and not invalidated. */
     uint32_t cached_lengths[EFFECT_JOBS];
+    bool halts_writes; /* No later write may run, even if it is in flight. */
     bool is_resp3;
     bool is_restricted;
     bool is_tracking;
@@ -126,8 +126,12 @@ struct mixed_conversation {
     enum mixed_ending ending; /* How the connection ends after the bytes in flight. */
     bool has_ended;           /* The node has seen that ending. */
     bool has_cut_wait;        /* The last reply ended a blocking command after that ending. */
-    bool was_isolated;        /* The node has been without a majority. */
-    bool is_delivering;       /* An event for the node is scheduled. */
+    bool has_had_doubt;       /* A command was answered OUTCOMEUNKNOWN. */
+    /* A later one was refused. If it has waited for the shard of the write in doubt, the node
+     * closes the connection, so that the client can use the other shards. */
+    bool may_be_stuck;
+    bool was_isolated;  /* The node has been without a majority. */
+    bool is_delivering; /* An event for the node is scheduled. */
 };
 
 /* The client's last XREAD that has blocked. Each XREAD waits on a new, empty stream. */

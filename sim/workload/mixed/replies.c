@@ -5,8 +5,6 @@
 
 #include <stdio.h>
 
-#define ALL_LISTS ((1U << EFFECT_LISTS) - 1)
-
 enum error_class {
     ERROR_IMPOSSIBLE, /* The command cannot get this error. */
     ERROR_OF_USAGE,   /* Nothing was done, and the pipeline need not halt. */
@@ -57,13 +55,13 @@ static bool is_unfit_for_subscriber(const struct mixed_model *model, enum mixed_
            kind != MIXED_RESET;
 }
 
-/* Whether the command must not run because an error has halted the pipeline. Commands for other
- * shards may have started before that error. */
+/* Whether the command must not run because an error has halted the pipeline. Reads may have
+ * started before that error. */
 static bool is_halted(const struct mixed_model *model, const struct mixed_command *command)
 {
     return model->halted_from != 0 && runs_on_keys(command) &&
            (command->number >= model->halted_from || is_blocking(command) ||
-            (has_effect(command) && (command->lists & model->halted_lists) != 0));
+            (has_effect(command) && model->halts_writes));
 }
 
 static void note_no_effect(struct mixed *mixed, const struct mixed_command *command)
@@ -176,6 +174,8 @@ static bool take_error(struct mixed_client *client, const char *text)
     if (class != ERROR_IN_DOUBT || is_halted(model, command)) {
         note_no_effect(client->mixed, command);
     }
+    client->talk.may_be_stuck |= client->talk.has_had_doubt && class == ERROR_TRANSIENT;
+    client->talk.has_had_doubt |= class == ERROR_IN_DOUBT;
     model->is_aborted |= command->kind == MIXED_QUEUED || command->kind == MIXED_WATCH;
     const bool halts = (model->on_error == ON_ERROR_STRICT && class >= ERROR_FINAL) ||
                        (model->on_error == ON_ERROR_HALT && class >= ERROR_TRANSIENT);
@@ -183,8 +183,7 @@ static bool take_error(struct mixed_client *client, const char *text)
         model->halted_from =
             model->halted_from != 0 ? model->halted_from : client->mixed->command_count + 1;
         /* A write with unknown outcome may have committed, and later writes after it. */
-        model->halted_lists |= class != ERROR_IN_DOUBT ? command->lists : 0;
-        model->halted_lists |= is_blocking(command) ? ALL_LISTS : 0;
+        model->halts_writes |= class != ERROR_IN_DOUBT || is_blocking(command);
     }
     return true;
 }
@@ -238,7 +237,7 @@ static bool take_success(struct mixed_client *client, const char *text)
     case MIXED_ON_ERROR:
         model->on_error = (enum on_error)command->argument;
         model->halted_from = 0;
-        model->halted_lists = 0;
+        model->halts_writes = false;
         break;
     case MIXED_TRACKING:
         model->is_tracking = command->argument != 0;
@@ -351,8 +350,10 @@ void mixed_take_close(struct mixed_client *client)
         talk->model.topics != 0 ||
         (talk->pending_count > 0 && client->pending[0].kind == MIXED_SUBSCRIBE &&
          client->pending[0].argument == MIXED_TOPIC_KEY);
-    mixed_require(client, is_served || is_dropped || talk->model.is_closed || subscribes, "replies",
-                  "the node closes the connection without a reason");
+    mixed_require(client,
+                  is_served || is_dropped || talk->model.is_closed || subscribes ||
+                      talk->may_be_stuck,
+                  "replies", "the node closes the connection without a reason");
     /* A node answers each command that it has started, unless the grace period for closing has run
      * out. Within that period, the unanswered commands have therefore not run. */
     const uint64_t waited_us = client->mixed->world->now_us - client->pending[0].sent_us;

@@ -6,7 +6,11 @@
 
 #include <stdio.h>
 
-/* Only the first strings are copied, because the search knows less about their tokens. */
+/* The first strings are registers, which are replaced and deleted. The other strings, and the
+ * lists, are logs, which mostly grow. If logs often began anew, the length that an append returns
+ * would fit at many places, and the search would lose its way. */
+#define REGISTERS 3
+/* Only the first registers are copied, because the search knows less about their tokens. */
 #define COPIED_NAMES 2
 
 enum style {
@@ -25,7 +29,7 @@ struct drawing {
     uint32_t uses;
     enum style style;
     uint32_t base;           /* The first key of the current database. */
-    uint32_t hot_percent;    /* How often a key is the first string or list. */
+    uint32_t hot_percent;    /* How often a key is the first of its kind. */
     uint32_t switch_percent; /* How often a command changes the database. */
     uint32_t id_percent;
 };
@@ -38,9 +42,14 @@ static uint32_t draw_among(struct drawing *drawing, uint32_t first, uint32_t cou
     return drawing->base + first + (is_hot ? 0 : (uint32_t)prng_below(drawing->prng, count));
 }
 
-static uint32_t draw_string(struct drawing *drawing)
+static uint32_t draw_register(struct drawing *drawing)
 {
-    return draw_among(drawing, 0, SEQUENCE_STRINGS);
+    return draw_among(drawing, 0, REGISTERS);
+}
+
+static uint32_t draw_growing_string(struct drawing *drawing)
+{
+    return draw_among(drawing, REGISTERS, SEQUENCE_STRINGS - REGISTERS);
 }
 
 static uint32_t draw_list(struct drawing *drawing)
@@ -48,9 +57,15 @@ static uint32_t draw_list(struct drawing *drawing)
     return draw_among(drawing, SEQUENCE_STRINGS, SEQUENCE_LISTS);
 }
 
-static uint32_t draw_key(struct drawing *drawing)
+static uint32_t draw_log(struct drawing *drawing)
 {
-    return prng_chance(drawing->prng, 1, 2) ? draw_string(drawing) : draw_list(drawing);
+    return prng_chance(drawing->prng, 2, 5) ? draw_growing_string(drawing) : draw_list(drawing);
+}
+
+/* A key to delete or move. */
+static uint32_t draw_victim(struct drawing *drawing)
+{
+    return prng_chance(drawing->prng, 1, 12) ? draw_log(drawing) : draw_register(drawing);
 }
 
 static struct sequence_step *add_step(struct sequencer *client, enum step_verb verb, uint32_t key)
@@ -77,14 +92,20 @@ static struct sequence_call *begin_call(struct sequencer *client, enum call_form
 static void add_read(struct drawing *drawing)
 {
     const enum step_verb verb = prng_chance(drawing->prng, 2, 3) ? STEP_READ : STEP_LENGTH;
-    add_step(drawing->client, verb, draw_key(drawing));
+    add_step(drawing->client, verb,
+             prng_chance(drawing->prng, 1, 3) ? draw_register(drawing) : draw_log(drawing));
 }
 
 static void add_small_write(struct drawing *drawing)
 {
-    const uint64_t choice = prng_below(drawing->prng, 12);
-    const uint32_t key = choice < 2 ? draw_string(drawing) : draw_key(drawing);
-    add_step(drawing->client, choice < 2 ? STEP_SET : choice == 2 ? STEP_DELETE : STEP_APPEND, key);
+    const uint64_t choice = prng_below(drawing->prng, 16);
+    if (choice == 0) {
+        add_step(drawing->client, STEP_DELETE, draw_victim(drawing));
+    } else if (choice < 5) {
+        add_step(drawing->client, STEP_SET, draw_register(drawing));
+    } else {
+        add_step(drawing->client, STEP_APPEND, draw_log(drawing));
+    }
 }
 
 static void add_write(struct drawing *drawing)
@@ -95,7 +116,7 @@ static void add_write(struct drawing *drawing)
     } else if (choice < 8) {
         add_step(drawing->client, STEP_POP, draw_list(drawing));
     } else {
-        add_step(drawing->client, choice == 8 ? STEP_SWAP : STEP_TAKE, draw_string(drawing));
+        add_step(drawing->client, choice == 8 ? STEP_SWAP : STEP_TAKE, draw_register(drawing));
     }
 }
 
@@ -105,7 +126,9 @@ static void add_operation(struct drawing *drawing)
     static const enum step_verb VERBS[] = {STEP_READ,   STEP_READ,   STEP_SET,
                                            STEP_APPEND, STEP_APPEND, STEP_DELETE};
     const enum step_verb verb = VERBS[prng_below(drawing->prng, sizeof VERBS / sizeof VERBS[0])];
-    add_step(drawing->client, verb, draw_string(drawing));
+    const bool grows =
+        verb == STEP_APPEND || (verb == STEP_READ && prng_chance(drawing->prng, 1, 2));
+    add_step(drawing->client, verb, grows ? draw_growing_string(drawing) : draw_register(drawing));
 }
 
 /* ---- commands that are not plain ---- */
@@ -141,11 +164,11 @@ static void draw_several(struct drawing *drawing)
     if (choice < 2) {
         read_strings(client, drawing->base);
     } else if (choice == 2) {
-        add_step(client, STEP_SET, draw_string(drawing));
-        add_step(client, STEP_SET, draw_string(drawing))->is_silent = true;
+        add_step(client, STEP_SET, draw_register(drawing));
+        add_step(client, STEP_SET, draw_register(drawing))->is_silent = true;
     } else {
-        const uint32_t other = draw_list(drawing);
-        const uint32_t key = choice == 3 ? draw_string(drawing) : draw_list(drawing);
+        const uint32_t other = choice == 3 ? draw_victim(drawing) : draw_list(drawing);
+        const uint32_t key = choice == 3 ? draw_register(drawing) : draw_list(drawing);
         add_step(client, choice == 3 ? STEP_DELETE : STEP_SHIFT, key)->other = other;
     }
 }
@@ -167,7 +190,7 @@ static void draw_transfer(struct drawing *drawing)
         const uint32_t other = target + (uint32_t)prng_below(drawing->prng, COPIED_NAMES);
         add_step(drawing->client, STEP_COPY, draw_among(drawing, 0, COPIED_NAMES))->other = other;
     } else {
-        const uint32_t key = draw_key(drawing);
+        const uint32_t key = draw_victim(drawing);
         add_step(drawing->client, STEP_MOVE, key)->other = target + key - drawing->base;
     }
 }
@@ -244,7 +267,8 @@ static bool draw_rare(struct drawing *drawing)
     const size_t kind = (size_t)prng_below(drawing->prng, sizeof KINDS / sizeof KINDS[0]);
     if ((drawing->uses & KINDS[kind].needs) != KINDS[kind].needs ||
         (drawing->style == STYLE_READS && !KINDS[kind].may_read) ||
-        (KINDS[kind].needs == USES_FLUSH && !owns_database(drawing))) {
+        (KINDS[kind].needs == USES_FLUSH &&
+         (!owns_database(drawing) || prng_chance(drawing->prng, 1, 2)))) {
         return false;
     }
     KINDS[kind].draw(drawing);
@@ -266,11 +290,13 @@ static void draw_call(struct drawing *drawing)
     if (style == STYLE_WRITES) {
         add_small_write(drawing);
     } else if (style == STYLE_SETS) {
-        const enum step_verb verb = prng_chance(drawing->prng, 1, 2) ? STEP_SET : STEP_APPEND;
-        add_step(client, verb, draw_string(drawing));
+        const bool sets = prng_chance(drawing->prng, 1, 2);
+        add_step(client, sets ? STEP_SET : STEP_APPEND,
+                 sets ? draw_register(drawing) : draw_growing_string(drawing));
     } else if (style == STYLE_CROSSING) {
         const bool is_first = (client->call_count + client->actor->number) % 2 == 0;
-        add_step(client, STEP_APPEND, drawing->base + (is_first ? 2 : SEQUENCE_STRINGS + 1));
+        add_step(client, STEP_APPEND,
+                 drawing->base + (is_first ? REGISTERS + 1 : SEQUENCE_STRINGS + 1));
     } else if (style == STYLE_PLAIN && client->is_http) {
         add_operation(drawing);
     } else if (style == STYLE_READS || prng_chance(drawing->prng, 2, 5)) {
@@ -298,6 +324,11 @@ static uint32_t draw_percent(struct prng *prng, uint32_t low, uint32_t high)
     return choice < 2 ? 0 : choice == 2 ? low : high;
 }
 
+static const struct node_context *node_of(const struct sequencer *client)
+{
+    return client->shared->world->hosts[client->actor->connection.host].node->ctx;
+}
+
 static struct drawing begin_drawing(struct sequencer *client)
 {
     static const enum style STYLES[] = {STYLE_WRITES, STYLE_WRITES, STYLE_SETS,  STYLE_CROSSING,
@@ -307,6 +338,10 @@ static struct drawing begin_drawing(struct sequencer *client)
     struct drawing drawing = {.client = client, .prng = prng, .uses = client->shared->uses};
     if (client->is_http) {
         drawing.uses &= ~(uint32_t)(USES_BLOCKING | USES_IDS);
+    }
+    /* A listing of one moment needs a message that the previous release lacks. */
+    if (!node_has_version(node_of(client), CLUSTER_VERSION_8)) {
+        drawing.uses &= ~(uint32_t)USES_LISTINGS;
     }
     drawing.style = STYLES[prng_below(prng, sizeof STYLES / sizeof STYLES[0])];
     drawing.hot_percent = draw_percent(prng, 30, 70);
@@ -331,17 +366,33 @@ static void draw_survey(struct sequencer *client)
     }
 }
 
+static void draw_for_shard_order(struct drawing *drawing, uint32_t depth)
+{
+    const uint64_t reads_of_4 = drawing->style == STYLE_READS ? 4 : drawing->style > STYLE_READS;
+    for (uint32_t i = 0; i < depth; i++) {
+        const enum step_verb verb =
+            prng_chance(drawing->prng, reads_of_4, 4) ? STEP_READ : STEP_APPEND;
+        begin_call(drawing->client, CALL_PLAIN);
+        add_step(drawing->client, verb,
+                 SHARD_ORDER_FIRST_KEY + (uint32_t)prng_below(drawing->prng, SHARD_ORDER_KEYS));
+    }
+}
+
 void sequencer_draw_pipeline(struct sequencer *client)
 {
     static const uint32_t DEPTHS[] = {1, 2, 3, 4, 6, 8, 12, 16, 24, SEQUENCER_DEPTH_MAX};
     struct sequencers *shared = client->shared;
     struct drawing drawing = begin_drawing(client);
+    const uint32_t depth = DEPTHS[prng_below(drawing.prng, sizeof DEPTHS / sizeof DEPTHS[0])];
+    if (client->orders_by_shard) {
+        draw_for_shard_order(&drawing, depth);
+        return;
+    }
     if (shared->has_new_doubt && prng_chance(drawing.prng, 1, 2)) {
         shared->has_new_doubt = false;
         draw_survey(client);
         return;
     }
-    const uint32_t depth = DEPTHS[prng_below(drawing.prng, sizeof DEPTHS / sizeof DEPTHS[0])];
     const uint32_t repeat_at = (uint32_t)prng_below(drawing.prng, depth);
     for (uint32_t i = 0; i < depth; i++) {
         if (i == repeat_at && client->to_repeat.number != 0 && !client->is_http &&

@@ -4,8 +4,6 @@
 #include "sim/workload/sequence/private.h"
 #include "sim/world/world.h"
 
-#include <stdio.h>
-
 /* ---- requests ---- */
 
 /* Returns NULL if a batch of operations cannot do the step. */
@@ -79,10 +77,7 @@ static void send_request(struct sequencer *client,
                          const struct sequence_call *calls,
                          uint32_t count)
 {
-    char keyspace[16] = "default";
-    if (call_database(calls) != 0) {
-        (void)snprintf(keyspace, sizeof keyspace, "db%u", SEQUENCER_DATABASE);
-    }
+    const char *keyspace = call_database(calls) == 0 ? "default" : SEQUENCER_KEYSPACE;
     struct buf request = {0};
     struct buf body = {0};
     if (calls->form == CALL_SNAPSHOT) {
@@ -187,23 +182,32 @@ static void end_with(struct sequencer *client, enum resp_kind kind, struct bytes
     sequencer_end_call(client, &(struct resp_reply){.kind = kind, .text = text});
 }
 
+/* The Redis error for a failed request or operation. A 503 promises that nothing was done. */
+static struct bytes error_of(json_int_t status, const json_t *failure)
+{
+    const struct bytes detail = json_text_bytes(json_object_get(failure, "detail"));
+    return status == 503     ? bytes_of_text("TRYAGAIN status 503")
+           : detail.size > 0 ? detail
+                             : bytes_of_text("an HTTP error without a detail");
+}
+
 /* Ends the oldest open call, whose results begin at `*at`, and moves `*at` past them. */
 static void take_results(struct sequencer *client, const json_t *results, size_t *at)
 {
     const struct sequence_call *call = &client->calls[client->ended_count];
-    const json_t *error = NULL;
+    struct bytes error = {0};
     struct buf text = {0};
     for (uint32_t i = 0; i < (call->is_operation ? call->command.step_count : 1); i++) {
         const json_t *result = json_array_get(results, (*at)++);
         if (!call->is_operation) {
-            error = json_object_get(result, "error");
+            error = json_text_bytes(json_object_get(result, "error"));
             append_flat(&text, result);
         } else if (!append_operation_result(&text, call->command.steps[i].verb, result)) {
-            error = json_object_get(result, "detail");
+            error = error_of(json_integer_value(json_object_get(result, "status")), result);
         }
     }
-    end_with(client, error != NULL ? RESP_ERROR : RESP_ARRAY,
-             error != NULL ? json_text_bytes(error) : buf_bytes(&text));
+    end_with(client, error.size > 0 ? RESP_ERROR : RESP_ARRAY,
+             error.size > 0 ? error : buf_bytes(&text));
     buf_deinit(&text);
 }
 
@@ -249,17 +253,13 @@ void sequencer_take_http(struct sequencer *client, uint32_t at, const struct res
         return;
     }
     json_t *body = json_text_load(response->text, 0);
-    const json_t *detail = json_object_get(body, "detail");
     size_t result_at = 0;
     while (client->ended_count < client->call_count &&
            client->calls[client->ended_count].reply_at == at) {
         if (response->integer == 200) {
             take_results(client, json_object_get(body, "results"), &result_at);
-        } else if (response->integer == 503) {
-            end_with(client, RESP_ERROR, bytes_of_text("TRYAGAIN status 503"));
         } else {
-            end_with(client, RESP_ERROR,
-                     json_string_length(detail) > 0 ? json_text_bytes(detail) : response->text);
+            end_with(client, RESP_ERROR, error_of(response->integer, body));
         }
     }
     json_decref(body);

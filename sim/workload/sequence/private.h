@@ -8,6 +8,9 @@
 #include "sim/workload/sequence/sequencer.h"
 
 #define SEQUENCER_DEPTH_MAX 40
+/* A connection with order per shard uses so many keys, from this one on: a string and a list. */
+#define SHARD_ORDER_KEYS      2
+#define SHARD_ORDER_FIRST_KEY (SEQUENCE_STRINGS - 1)
 /* Every key begins with it. */
 #define SEQUENCER_PREFIX "seq."
 
@@ -37,6 +40,9 @@ struct sequencer {
     uint32_t connection; /* Its number in the history. */
     uint32_t selected;   /* The connection's database: 0 or 1. */
     bool is_http;
+    /* It has order only for each shard. Shards change, so the history has a connection for each of
+     * its keys, from `connection` on. */
+    bool orders_by_shard;
     struct sequence_call calls[SEQUENCER_DEPTH_MAX]; /* The pipeline. */
     uint32_t call_count;
     uint32_t ended_count;
@@ -48,6 +54,7 @@ struct sequencers {
     struct sequence history;
     struct sequencer all[SEQUENCERS_MAX];
     struct front_listener standalone;
+    struct front_listener redis_cluster;
     uint32_t uses; /* Bits of enum sequence_use. */
     uint32_t commands_left;
     uint32_t closing_key; /* The first key that the final reads have not covered. */

@@ -1,5 +1,6 @@
 /* The sequencers' connections, their pipelines over RESP, and the replies. */
 #include "base/os/heap.h"
+#include "node/router/request/keyspaces.h"
 #include "sim/workload/sequence/private.h"
 #include "sim/world/draw.h"
 #include "sim/world/world.h"
@@ -33,23 +34,41 @@ static bool has_work(const struct actor *actor)
 
 /* ---- sending ---- */
 
-/* HTTP creates no database, so it waits until the node knows the second one. */
+static void draw_listener(struct sequencer *client)
+{
+    struct actor *actor = client->actor;
+    struct sequencers *shared = client->shared;
+    const struct node_context *ctx = actor->world->hosts[actor->connection.host].node->ctx;
+    /* HTTP creates no database, and finds none that has never been written. */
+    const bool may_use_http =
+        (shared->uses & USES_HTTP) != 0 &&
+        (key_count(shared) == SEQUENCE_NAMES ||
+         node_keyspace_by_name(ctx, bytes_of_text(SEQUENCER_KEYSPACE)) != NULL);
+    client->is_http = may_use_http && prng_chance(&actor->prng, 1, 3);
+    client->orders_by_shard = (shared->uses & USES_SHARD_ORDER) != 0 && !client->is_http &&
+                              actor->world->phase == PHASE_FIRE && prng_chance(&actor->prng, 1, 5);
+    actor->connection.kind = client->is_http ? SESSION_HTTP : SESSION_RESP;
+    actor->connection.listener = client->is_http || prng_chance(&actor->prng, 1, 2) ? NULL
+                                 : client->orders_by_shard ? &shared->redis_cluster
+                                                           : &shared->standalone;
+}
+
 static void begin_connection(struct sequencer *client)
 {
     struct actor *actor = client->actor;
     struct sequencers *shared = client->shared;
-    const struct cluster_map *map = node_map(actor->world->hosts[actor->connection.host].node->ctx);
-    const bool selects = (shared->uses & USES_DATABASES) != 0;
+    draw_listener(client);
     client->epoch = actor->connection.epoch;
-    client->connection = sequence_connect(&shared->history);
     client->selected = 0;
-    client->is_http = (shared->uses & USES_HTTP) != 0 && prng_chance(&actor->prng, 1, 3) &&
-                      map != NULL &&
-                      (!selects || cluster_map_keyspace_by_number(map, SEQUENCER_DATABASE) != NULL);
-    actor->connection.kind = client->is_http ? SESSION_HTTP : SESSION_RESP;
-    actor->connection.listener =
-        !client->is_http && prng_chance(&actor->prng, 1, 2) ? &shared->standalone : NULL;
-    actor->is_greeted = client->is_http || !selects;
+    client->connection = sequence_connect(&shared->history);
+    for (int i = 1; i < SHARD_ORDER_KEYS && client->orders_by_shard; i++) {
+        (void)sequence_connect(&shared->history); /* The numbers are consecutive. */
+    }
+    actor->is_greeted =
+        client->is_http || client->orders_by_shard || key_count(shared) == SEQUENCE_NAMES;
+    if (client->orders_by_shard && actor->connection.listener == NULL) {
+        actor_send(actor, "CLIENT ORDER SHARD");
+    }
 }
 
 static void record_call(struct sequencer *client, struct sequence_call *call)
@@ -64,9 +83,10 @@ static void record_call(struct sequencer *client, struct sequence_call *call)
     sequencer_append_call(&text, &shown, WIDTH);
     bytes_to_text(buf_bytes(&text), call->command.label, sizeof call->command.label);
     buf_deinit(&text);
-    call->command.connection = client->connection;
-    call->number = sequence_send(&shared->history, &call->command);
     const struct sequence_step *first = &call->command.steps[0];
+    call->command.connection =
+        client->connection + (client->orders_by_shard ? first->key - SHARD_ORDER_FIRST_KEY : 0);
+    call->number = sequence_send(&shared->history, &call->command);
     const bool is_wide = first->key % SEQUENCE_NAMES == SEQUENCE_WIDE && first->verb >= STEP_SET;
     shared->world->operations_done += is_wide ? WIDTH : 1;
     shared->commands_left -= shared->commands_left > 0;
@@ -114,6 +134,11 @@ static void fill_batch(struct actor *actor)
     client->ended_count = 0;
     if (has_faults && client->shared->commands_left == 0) {
         return;
+    }
+    if (!has_faults && client->orders_by_shard && client->epoch == actor->connection.epoch) {
+        const node_id host = actor->connection.host; /* The final reads need all keys. */
+        connection_hang_up(&actor->connection);
+        actor->connection.host = host;
     }
     if (client->epoch != actor->connection.epoch) {
         begin_connection(client);
@@ -273,6 +298,8 @@ struct sequencers *sequencers_new(struct world *world)
     shared->history.width = WIDTH;
     shared->standalone = (struct front_listener){
         .name = "standalone", .moved = MOVED_NEVER, .mode = LISTENER_STANDALONE};
+    shared->redis_cluster = (struct front_listener){
+        .name = "redis-cluster", .moved = MOVED_NEVER, .mode = LISTENER_REDIS_CLUSTER};
     shared->uses = options->sequence_uses;
     shared->uses &= sequencers_have_database(options) ? USES_ALL : USES_ALL - USES_DATABASES;
     const uint32_t share = options->operation_count / (options->sequence_focus ? 1 : 3);

@@ -11,6 +11,7 @@
 #include "sim/run/options.h"
 
 #define SEQUENCER_DATABASE 13
+#define SEQUENCER_KEYSPACE "db13"
 
 /* The bits of the option `sequence_uses`: what is sent besides plain commands on one key. */
 enum sequence_use {
@@ -24,7 +25,8 @@ enum sequence_use {
     USES_FLUSH = 128,    /* FLUSHDB and FLUSHALL. */
     USES_WIDE = 256,     /* MSET and DEL of hundreds of keys. */
     USES_HTTP = 512,
-    USES_ALL = 1023
+    USES_SHARD_ORDER = 1024, /* Connections that are promised order only for each shard. */
+    USES_ALL = 2047
 };
 
 struct sequencers;
