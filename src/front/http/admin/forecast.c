@@ -164,7 +164,8 @@ void http_inspect_forecast(struct http_session *http, const struct http_words *w
     }
     struct http_keyspace wanted;
     const bool is_read = http_cluster_read_keyspace(http, false, &wanted);
-    if (is_read && (http_keyspace_is_reshard(&wanted) || wanted.has_quota || wanted.has_eviction)) {
+    if (is_read && (http_keyspace_is_reshard(&wanted) || http_keyspace_has(&wanted, "quota") ||
+                    http_keyspace_has(&wanted, "eviction"))) {
         answer_forecast(http, keyspace, &wanted);
     } else if (is_read) {
         http_answer_error(http, 400, "bad_field",

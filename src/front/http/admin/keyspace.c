@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "base/text/text.h"
 #include "front/dead_nodes.h"
 #include "front/http/json_text.h"
 #include "front/session/session.h"
@@ -17,6 +18,7 @@
 
 void http_keyspace_deinit(struct http_keyspace *keyspace)
 {
+    json_decref(keyspace->given);
     buf_deinit(&keyspace->splits);
     *keyspace = (struct http_keyspace){0};
 }
@@ -41,7 +43,6 @@ static bool is_word(const json_t *value, const char *word)
 static bool take_name(const json_t *value, void *out)
 {
     struct http_keyspace *keyspace = out;
-    keyspace->has_name = true;
     return json_is_string(value) && json_string_length(value) > 0 &&
            cluster_name_set(&keyspace->said.name, json_text_bytes(value)) == Q_OK;
 }
@@ -50,7 +51,6 @@ static bool take_select_number(const json_t *value, void *out)
 {
     struct http_keyspace *keyspace = out;
     uint64_t number = CLUSTER_NUMBER_NONE;
-    keyspace->has_number = true;
     const bool is_fine = json_is_null(value) || take_number(value, 0, CLUSTER_NUMBER_MAX, &number);
     keyspace->said.number = (uint16_t)number;
     return is_fine;
@@ -59,7 +59,6 @@ static bool take_select_number(const json_t *value, void *out)
 static bool take_engine(const json_t *value, void *out)
 {
     struct http_keyspace *keyspace = out;
-    keyspace->has_engine = true;
     return json_is_string(value) &&
            cluster_engine_parse(json_text_bytes(value), &keyspace->said.engine);
 }
@@ -67,15 +66,13 @@ static bool take_engine(const json_t *value, void *out)
 static bool take_conflicts(const json_t *value, void *out)
 {
     struct http_keyspace *keyspace = out;
-    keyspace->has_conflicts = true;
-    keyspace->said.keeps_siblings = json_is_string(value) && is_word(value, "siblings");
-    return keyspace->said.keeps_siblings || (json_is_string(value) && is_word(value, "lww"));
+    keyspace->said.keeps_siblings = is_word(value, "siblings");
+    return keyspace->said.keeps_siblings || is_word(value, "lww");
 }
 
 static bool take_cross_shard(const json_t *value, void *out)
 {
     struct http_keyspace *keyspace = out;
-    keyspace->has_cross_shard = true;
     keyspace->said.refuses_cross_shard = is_word(value, "refuse");
     return keyspace->said.refuses_cross_shard || is_word(value, "allow");
 }
@@ -83,7 +80,6 @@ static bool take_cross_shard(const json_t *value, void *out)
 static bool take_script_numbers(const json_t *value, void *out)
 {
     struct http_keyspace *keyspace = out;
-    keyspace->has_script_numbers = true;
     keyspace->said.has_legacy_numbers = is_word(value, "legacy");
     return keyspace->said.has_legacy_numbers || is_word(value, "shortest");
 }
@@ -103,16 +99,13 @@ static bool take_unchanged_since(const json_t *value, void *out)
 static bool take_leader_zone(const json_t *value, void *out)
 {
     struct http_keyspace *keyspace = out;
-    keyspace->has_leader_zone = true;
-    return json_is_null(value) ||
-           (json_is_string(value) && json_string_length(value) > 0 &&
-            cluster_name_set(&keyspace->said.leader_zone, json_text_bytes(value)) == Q_OK);
+    return (json_is_null(value) || json_string_length(value) > 0) &&
+           cluster_name_set(&keyspace->said.leader_zone, json_text_bytes(value)) == Q_OK;
 }
 
 static bool take_span_zones(const json_t *value, void *out)
 {
     struct http_keyspace *keyspace = out;
-    keyspace->has_span_zones = true;
     keyspace->said.must_span_zones = json_is_true(value);
     return json_is_boolean(value);
 }
@@ -120,7 +113,6 @@ static bool take_span_zones(const json_t *value, void *out)
 static bool take_order(const json_t *value, void *out)
 {
     struct http_keyspace *keyspace = out;
-    keyspace->has_order = true;
     keyspace->said.order = is_word(value, "full")    ? CLUSTER_ORDER_FULL
                            : is_word(value, "shard") ? CLUSTER_ORDER_SHARD
                                                      : CLUSTER_ORDER_PARTIAL;
@@ -145,7 +137,6 @@ static bool take_replication(const json_t *value, void *out)
 {
     struct http_keyspace *keyspace = out;
     uint64_t number = CLUSTER_RF_ALL;
-    keyspace->has_replication = true;
     const bool is_fine =
         is_word(value, "all") || take_number(value, 1, CLUSTER_REPLICAS_MAX, &number);
     keyspace->said.replication = (uint8_t)number;
@@ -164,7 +155,6 @@ static bool take_goal(const json_t *value, void *out)
 static bool take_placement(const json_t *value, void *out)
 {
     struct http_keyspace *keyspace = out;
-    keyspace->has_placement = true;
     return json_is_string(value) &&
            cluster_placement_parse(json_text_bytes(value), &keyspace->said.placement);
 }
@@ -173,7 +163,6 @@ static bool take_shards(const json_t *value, void *out)
 {
     struct http_keyspace *keyspace = out;
     uint64_t number = 0;
-    keyspace->has_shards = true;
     const bool is_fine = take_number(value, 1, CLUSTER_SHARDS_MAX, &number);
     keyspace->said.shard_count = (uint16_t)number;
     return is_fine;
@@ -183,7 +172,6 @@ static bool take_virtual_nodes(const json_t *value, void *out)
 {
     struct http_keyspace *keyspace = out;
     uint64_t number = 0;
-    keyspace->has_virtual_nodes = true;
     const bool is_fine = take_number(value, 0, UINT16_MAX, &number);
     keyspace->said.virtual_nodes = (uint16_t)number;
     return is_fine;
@@ -198,14 +186,12 @@ static bool take_level_word(const json_t *value, enum cluster_level *out_level)
 static bool take_level(const json_t *value, void *out)
 {
     struct http_keyspace *keyspace = out;
-    keyspace->has_level = true;
     return take_level_word(value, &keyspace->said.level);
 }
 
 static bool take_floor(const json_t *value, void *out)
 {
     struct http_keyspace *keyspace = out;
-    keyspace->has_floor = true;
     return take_level_word(value, &keyspace->said.floor);
 }
 
@@ -213,7 +199,6 @@ static bool take_value_size(const json_t *value, void *out)
 {
     struct http_keyspace *keyspace = out;
     uint64_t number = 0;
-    keyspace->has_value_size = true;
     const bool is_fine = take_number(value, 1, VALUE_SIZE_MAX, &number);
     keyspace->said.value_size_max = (uint32_t)number;
     return is_fine;
@@ -222,14 +207,12 @@ static bool take_value_size(const json_t *value, void *out)
 static bool take_quota(const json_t *value, void *out)
 {
     struct http_keyspace *keyspace = out;
-    keyspace->has_quota = true;
     return take_number(value, 0, QUOTA_MAX, &keyspace->said.quota);
 }
 
 static bool take_eviction(const json_t *value, void *out)
 {
     struct http_keyspace *keyspace = out;
-    keyspace->has_eviction = true;
     return json_is_string(value) &&
            eviction_policy_parse(json_text_bytes(value), &keyspace->said.eviction) &&
            is_word(value, eviction_policy_name(keyspace->said.eviction));
@@ -260,7 +243,6 @@ static bool take_prefixes(const json_t *value, void *out)
 {
     struct http_keyspace *keyspace = out;
     bool is_fine = json_is_array(value) && json_array_size(value) <= PREFIX_RULES_SIZE_MAX;
-    keyspace->has_prefixes = true;
     for (size_t i = 0; is_fine && i < json_array_size(value); i++) {
         is_fine =
             prefix_rules_add(&keyspace->said.prefixes, json_text_bytes(json_array_get(value, i)));
@@ -307,6 +289,8 @@ static const struct http_field fields[] = {
     {"force", "true or false", take_force},
 };
 
+#define FIELD_COUNT (sizeof fields / sizeof fields[0])
+
 _Static_assert(CLUSTER_SHARDS_MAX == 4096 && CLUSTER_NUMBER_MAX == 9999 &&
                    CLUSTER_REPLICAS_MAX == 7 && CLUSTER_SPLIT_SIZE_MAX == 63 &&
                    CLUSTER_NAME_SIZE_MAX == 64 && VALUE_SIZE_MAX == 16777216,
@@ -314,22 +298,28 @@ _Static_assert(CLUSTER_SHARDS_MAX == 4096 && CLUSTER_NUMBER_MAX == 9999 &&
 _Static_assert(PREFIX_SIZE_MAX == 63 && PREFIX_RULES_SIZE_MAX == 510,
                "the text of the prefix rules names these limits");
 
+bool http_keyspace_has(const struct http_keyspace *wanted, const char *field)
+{
+    return json_object_get(wanted->given, field) != NULL;
+}
+
 bool http_keyspace_is_reshard(const struct http_keyspace *wanted)
 {
-    return wanted->has_shards || wanted->split_count > 0 || wanted->has_prefixes;
+    return http_keyspace_has(wanted, "shards") || wanted->split_count > 0 ||
+           http_keyspace_has(wanted, "prefixes");
 }
 
 /* Returns whether the request has settings other than the number of shards, split points and prefix
  * rules. */
 static bool has_other_settings(const struct http_keyspace *wanted)
 {
-    return wanted->has_name || wanted->has_number || wanted->has_replication ||
-           wanted->has_placement || wanted->has_engine || wanted->has_conflicts ||
-           wanted->has_virtual_nodes || wanted->has_level || wanted->has_floor ||
-           wanted->has_value_size || wanted->has_order || wanted->has_quota ||
-           wanted->has_cross_shard || wanted->has_leader_zone || wanted->has_script_numbers ||
-           wanted->has_eviction || wanted->has_span_zones || wanted->said.restore_id != 0 ||
-           wanted->said.replication_goal != 0;
+    static const char *const no_others[] = {"shards",     "splits",          "prefixes",
+                                            "cross_slot", "unchanged_since", "force"};
+    size_t count = json_object_size(wanted->given);
+    for (size_t i = 0; i < sizeof no_others / sizeof no_others[0]; i++) {
+        count -= http_keyspace_has(wanted, no_others[i]);
+    }
+    return count > 0;
 }
 
 bool http_keyspace_read(struct bytes body,
@@ -338,11 +328,11 @@ bool http_keyspace_read(struct bytes body,
                         struct http_fields_error *out_error)
 {
     *out_keyspace = (struct http_keyspace){0};
-    const size_t count = sizeof fields / sizeof fields[0];
-    if (!http_fields_read(body, fields, count, out_keyspace, out_error)) {
+    if (!http_fields_read(body, fields, FIELD_COUNT, out_keyspace, out_error)) {
         return false;
     }
-    if (is_new && !out_keyspace->has_name) {
+    out_keyspace->given = json_text_load(text_skip_mark(body), 0); /* NULL if the body is empty. */
+    if (is_new && !http_keyspace_has(out_keyspace, "name")) {
         *out_error = (struct http_fields_error){"a keyspace needs a name", "name"};
         return false;
     }
@@ -354,17 +344,17 @@ bool http_keyspace_read(struct bytes body,
         *out_error = (struct http_fields_error){ONLY_EXISTING, "restore_id"};
         return false;
     }
-    if (out_keyspace->has_replication && out_keyspace->said.replication_goal != 0) {
+    if (http_keyspace_has(out_keyspace, "rf") && out_keyspace->said.replication_goal != 0) {
         *out_error = (struct http_fields_error){"give either this field or rf", "rf_wanted"};
         return false;
     }
-    if (is_new && out_keyspace->has_script_numbers) {
+    if (is_new && http_keyspace_has(out_keyspace, "script_numbers")) {
         *out_error = (struct http_fields_error){
             "a new keyspace takes this setting from database 0: change it afterwards",
             "script_numbers"};
         return false;
     }
-    if (out_keyspace->said.keeps_siblings && out_keyspace->has_engine &&
+    if (out_keyspace->said.keeps_siblings && http_keyspace_has(out_keyspace, "engine") &&
         out_keyspace->said.engine == CLUSTER_ENGINE_RAFT) {
         *out_error = (struct http_fields_error){
             "only leaderless keyspaces have conflicts, and may keep siblings", "conflicts"};
@@ -387,11 +377,8 @@ bool http_keyspace_read(struct bytes body,
 
 /* --- Commands --------------------------------------------------------------------------------- */
 
-static uint16_t shards_wanted(const struct http_keyspace *wanted, enum cluster_placement placement)
+static uint16_t default_shards(const struct http_keyspace *wanted, enum cluster_placement placement)
 {
-    if (wanted->has_shards) {
-        return wanted->said.shard_count;
-    }
     if (placement == CLUSTER_PLACEMENT_RANGES) {
         return (uint16_t)(wanted->split_count + 1);
     }
@@ -407,15 +394,33 @@ static void set_replication(const struct http_keyspace *wanted,
     const struct cluster_keyspace *said = &wanted->said;
     if (said->replication_goal != 0) {
         replication_ask(map, keyspace, said->replication_goal);
-    } else if (wanted->has_replication && said->replication <= CLUSTER_RF_DEFAULT &&
+    } else if (http_keyspace_has(wanted, "rf") && said->replication <= CLUSTER_RF_DEFAULT &&
                map->cluster_version >= CLUSTER_VERSION_8) {
         replication_ask(map, keyspace, said->replication);
-    } else if (wanted->has_replication) {
+    } else if (http_keyspace_has(wanted, "rf")) {
         keyspace->replication = said->replication;
         keyspace->replication_goal = 0;
     } else if (keyspace->replication == 0) {
         replication_ask(map, keyspace, CLUSTER_RF_DEFAULT);
     }
+}
+
+/* Returns `base` with the settings that the client gave. */
+static struct cluster_keyspace with_settings(const struct http_keyspace *wanted,
+                                             const struct cluster_map *map,
+                                             const struct cluster_keyspace *base)
+{
+    struct http_keyspace changed = {.said = *base};
+    struct http_fields_error unused;
+    const bool is_valid = http_fields_take(wanted->given, fields, FIELD_COUNT, &changed, &unused);
+    Q_CHECK(is_valid);
+    buf_deinit(&changed.splits);
+    /* These are not taken as they were given. */
+    changed.said.has_cross_slot = base->has_cross_slot;
+    changed.said.replication = base->replication;
+    changed.said.replication_goal = base->replication_goal;
+    set_replication(wanted, map, &changed.said);
+    return changed.said;
 }
 
 void http_keyspace_create(const struct http_keyspace *wanted,
@@ -424,44 +429,25 @@ void http_keyspace_create(const struct http_keyspace *wanted,
                           struct cluster_command *out_command)
 {
     const struct cluster_keyspace *said = &wanted->said;
+    const bool is_raft = http_keyspace_has(wanted, "engine") ? said->engine == CLUSTER_ENGINE_RAFT
+                                                             : !said->keeps_siblings;
+    const enum cluster_placement placement = http_keyspace_has(wanted, "placement")
+                                                 ? said->placement
+                                             : wanted->split_count > 0 ? CLUSTER_PLACEMENT_RANGES
+                                                                       : CLUSTER_PLACEMENT_SLOTS;
+    const struct cluster_keyspace defaults = {
+        .number = CLUSTER_NUMBER_NONE,
+        .engine = is_raft ? CLUSTER_ENGINE_RAFT : CLUSTER_ENGINE_LEADERLESS,
+        .placement = placement,
+        .shard_count = default_shards(wanted, placement),
+        .virtual_nodes = placement == CLUSTER_PLACEMENT_RING ? DEFAULT_VIRTUAL_NODES : 0,
+        .level = is_raft ? CLUSTER_LEVEL_LINEARIZABLE : CLUSTER_LEVEL_CAUSAL,
+        .floor = is_raft ? CLUSTER_LEVEL_LOCAL : CLUSTER_LEVEL_ONE,
+        .value_size_max = is_raft ? VALUE_SIZE_MAX : VALUE_SIZE_DEFAULT};
     *out_command = (struct cluster_command){.kind = CLUSTER_COMMAND_CREATE,
                                             .made_for = map->version,
+                                            .keyspace = with_settings(wanted, map, &defaults),
                                             .splits = buf_bytes(&wanted->splits)};
-    struct cluster_keyspace *keyspace = &out_command->keyspace;
-    keyspace->name = said->name;
-    keyspace->number = wanted->has_number ? said->number : CLUSTER_NUMBER_NONE;
-    keyspace->keeps_siblings = said->keeps_siblings;
-    keyspace->order = said->order;
-    keyspace->engine = wanted->has_engine         ? said->engine
-                       : keyspace->keeps_siblings ? CLUSTER_ENGINE_LEADERLESS
-                                                  : CLUSTER_ENGINE_RAFT;
-    const bool is_raft = keyspace->engine == CLUSTER_ENGINE_RAFT;
-    keyspace->placement = wanted->has_placement     ? said->placement
-                          : wanted->split_count > 0 ? CLUSTER_PLACEMENT_RANGES
-                                                    : CLUSTER_PLACEMENT_SLOTS;
-    set_replication(wanted, map, keyspace);
-    keyspace->shard_count = shards_wanted(wanted, keyspace->placement);
-    if (keyspace->placement == CLUSTER_PLACEMENT_RING) {
-        keyspace->virtual_nodes = DEFAULT_VIRTUAL_NODES;
-    }
-    if (wanted->has_virtual_nodes) {
-        keyspace->virtual_nodes = said->virtual_nodes;
-    }
-    keyspace->level = wanted->has_level ? said->level
-                      : is_raft         ? CLUSTER_LEVEL_LINEARIZABLE
-                                        : CLUSTER_LEVEL_CAUSAL;
-    keyspace->floor = wanted->has_floor ? said->floor
-                      : is_raft         ? CLUSTER_LEVEL_LOCAL
-                                        : CLUSTER_LEVEL_ONE;
-    keyspace->value_size_max = wanted->has_value_size
-                                   ? said->value_size_max
-                                   : (uint32_t)(is_raft ? VALUE_SIZE_MAX : VALUE_SIZE_DEFAULT);
-    keyspace->refuses_cross_shard = said->refuses_cross_shard;
-    keyspace->leader_zone = said->leader_zone;
-    keyspace->must_span_zones = said->must_span_zones;
-    keyspace->quota = said->quota;
-    keyspace->eviction = said->eviction;
-    keyspace->prefixes = said->prefixes;
     dead_nodes_name(front->node->control, map, out_command);
 }
 
@@ -470,34 +456,9 @@ void http_keyspace_alter(const struct http_keyspace *wanted,
                          const struct cluster_keyspace *present,
                          struct cluster_command *out_command)
 {
-    const struct cluster_keyspace *said = &wanted->said;
-    *out_command = (struct cluster_command){
-        .kind = CLUSTER_COMMAND_ALTER, .made_for = present->changed, .keyspace = *present};
-    struct cluster_keyspace *keyspace = &out_command->keyspace;
-    keyspace->name = wanted->has_name ? said->name : present->name;
-    keyspace->number = wanted->has_number ? said->number : present->number;
-    set_replication(wanted, map, keyspace);
-    keyspace->placement = wanted->has_placement ? said->placement : present->placement;
-    keyspace->engine = wanted->has_engine ? said->engine : present->engine;
-    keyspace->keeps_siblings =
-        wanted->has_conflicts ? said->keeps_siblings : present->keeps_siblings;
-    keyspace->virtual_nodes =
-        wanted->has_virtual_nodes ? said->virtual_nodes : present->virtual_nodes;
-    keyspace->order = wanted->has_order ? said->order : present->order;
-    keyspace->level = wanted->has_level ? said->level : present->level;
-    keyspace->floor = wanted->has_floor ? said->floor : present->floor;
-    keyspace->value_size_max =
-        wanted->has_value_size ? said->value_size_max : present->value_size_max;
-    keyspace->refuses_cross_shard =
-        wanted->has_cross_shard ? said->refuses_cross_shard : present->refuses_cross_shard;
-    keyspace->leader_zone = wanted->has_leader_zone ? said->leader_zone : present->leader_zone;
-    keyspace->must_span_zones =
-        wanted->has_span_zones ? said->must_span_zones : present->must_span_zones;
-    keyspace->has_legacy_numbers =
-        wanted->has_script_numbers ? said->has_legacy_numbers : present->has_legacy_numbers;
-    keyspace->quota = wanted->has_quota ? said->quota : present->quota;
-    keyspace->eviction = wanted->has_eviction ? said->eviction : present->eviction;
-    keyspace->restore_id = said->restore_id != 0 ? said->restore_id : present->restore_id;
+    *out_command = (struct cluster_command){.kind = CLUSTER_COMMAND_ALTER,
+                                            .made_for = present->changed,
+                                            .keyspace = with_settings(wanted, map, present)};
 }
 
 void http_keyspace_reshard(const struct http_keyspace *wanted,
@@ -511,10 +472,11 @@ void http_keyspace_reshard(const struct http_keyspace *wanted,
                                             .keyspace = *present,
                                             .splits = buf_bytes(&wanted->splits)};
     out_command->keyspace.shard_count =
-        wanted->has_shards ? wanted->said.shard_count
-                           : (uint16_t)(present->shard_count + wanted->split_count);
+        http_keyspace_has(wanted, "shards")
+            ? wanted->said.shard_count
+            : (uint16_t)(present->shard_count + wanted->split_count);
     const uint16_t count = out_command->keyspace.shard_count;
-    if (wanted->has_prefixes) {
+    if (http_keyspace_has(wanted, "prefixes")) {
         out_command->keyspace.prefixes = wanted->said.prefixes;
     } else if (count == present->next_count && count != present->shard_count) {
         out_command->keyspace.prefixes = present->next_prefixes; /* Joins the running reshard. */

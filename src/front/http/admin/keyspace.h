@@ -11,25 +11,7 @@ struct front;
 
 /* The settings that the client gave. Others get a default (create) or stay unchanged (alter). */
 struct http_keyspace {
-    bool has_name;
-    bool has_number;
-    bool has_replication;
-    bool has_engine;
-    bool has_conflicts;
-    bool has_order;
-    bool has_placement;
-    bool has_shards;
-    bool has_virtual_nodes;
-    bool has_level;
-    bool has_floor;
-    bool has_value_size;
-    bool has_quota;
-    bool has_eviction;
-    bool has_leader_zone;
-    bool has_span_zones;
-    bool has_script_numbers;
-    bool has_cross_shard;
-    bool has_prefixes;
+    json_t *given;                /* Owned: the members of the body, all valid. */
     bool is_forced;               /* Reshard even though cross-slot operations will then fail. */
     uint64_t unchanged_since;     /* The map version that the client has seen; 0 = any. */
     struct cluster_keyspace said; /* The values of the given settings. */
@@ -44,6 +26,9 @@ bool http_keyspace_read(struct bytes body,
                         bool is_new,
                         struct http_keyspace *out_keyspace,
                         struct http_fields_error *out_error);
+
+/* Returns whether the body has that member. */
+bool http_keyspace_has(const struct http_keyspace *wanted, const char *field);
 
 /* These build the commands for the current map. `out_command` borrows the splits. */
 void http_keyspace_create(const struct http_keyspace *wanted,
