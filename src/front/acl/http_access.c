@@ -308,7 +308,8 @@ bool http_access_has_prefix(struct http_session *http, const char *command)
 void http_access_revoke(struct http_session *http)
 {
     struct http_task *task = http->task;
-    if (http->dialect == &http_native && task != NULL && is_reading(http)) {
+    if (http->dialect == &http_native && task != NULL && !task->outlasts_revocation &&
+        is_reading(http)) {
         http_task_ended(http);
         task->abandon(task);
         http->is_closing = true;

@@ -4,8 +4,6 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "front/acl/http_access.h"
-#include "front/http/admin/backup_snapshot.h"
-#include "front/http/admin/change.h"
 #include "front/http/answer.h"
 #include "front/http/keys/changes.h"
 #include "front/http/origin.h"
@@ -59,11 +57,7 @@ void http_session_free(struct http_session *http)
         return;
     }
     audit_request_end(http, 0);
-    if (http->change != NULL) {
-        http_change_free(http->change);
-    } else if (http->cut != NULL) {
-        http_snapshot_free(http->cut);
-    } else if (http->task != NULL) {
+    if (http->task != NULL) {
         http->task->abandon(http->task);
     } else if (http->is_waiting) {
         router_cancel(http->session->front->node->router, &http->node_request);

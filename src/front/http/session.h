@@ -22,6 +22,7 @@ struct http_task {
     size_t memory; /* Bytes that the task currently holds for its client. */
     /* The keyspace that the task uses, so that SWAPDB waits for it; KEYSPACE_NONE = none. */
     keyspace_id keyspace;
+    bool outlasts_revocation; /* It goes on when its user loses access (http_access_revoke). */
 };
 
 /* Times a request to the node, for the metrics and the slow log. */
@@ -40,14 +41,12 @@ struct http_session {
     struct node_request node_request;
     /* http_ask_node's `done`. */
     void (*answered)(struct node_request *request, struct bytes reply);
-    struct http_change *change; /* Cluster change in progress; owned, or NULL. */
-    struct http_snapshot *cut;  /* Backup snapshot request in progress; owned, or NULL. */
-    struct http_task *task;     /* Task in progress; borrowed, or NULL. */
-    struct token *token;        /* Causal token of the last request that had one; owned, or NULL. */
-    bool tells_token;           /* The answer to the current request carries `token`. */
-    struct buf output;          /* Not sent yet. */
-    struct buf headers;         /* Extra headers for the next answer. */
-    struct buf kept;            /* Request data that the dialect keeps until it answers. */
+    struct http_task *task; /* Task in progress; borrowed, or NULL. */
+    struct token *token;    /* Causal token of the last request that had one; owned, or NULL. */
+    bool tells_token;       /* The answer to the current request carries `token`. */
+    struct buf output;      /* Not sent yet. */
+    struct buf headers;     /* Extra headers for the next answer. */
+    struct buf kept;        /* Request data that the dialect keeps until it answers. */
     struct buf held; /* The bytes of `request` while it waits for its login, SWAPDB or its turn. */
     struct fair_place place;
     size_t write_size;        /* What `node_request` counts for in the fair share of writes. */

@@ -25,6 +25,7 @@
 
 /* A pending request: opening backup snapshots ("cuts"), reading a page, or pausing writes. */
 struct http_snapshot {
+    struct http_task task;
     struct http_session *http;       /* Borrowed: the session that owns this. */
     struct backup_opening *openings; /* Owned. */
     size_t opening_count;
@@ -42,11 +43,9 @@ static void free_task(struct http_snapshot *cut)
     heap_free(cut);
 }
 
-void http_snapshot_free(struct http_snapshot *cut)
+static void abandon(struct http_task *task)
 {
-    if (cut == NULL) {
-        return;
-    }
+    struct http_snapshot *cut = LIST_ITEM(task, struct http_snapshot, task);
     if (cut->pause.done != NULL) {
         node_pause_cancel(cut->http->session->front->node->router, &cut->pause);
     } else if (cut->page.done != NULL) {
@@ -62,11 +61,11 @@ void http_snapshot_free(struct http_snapshot *cut)
 static struct http_snapshot *begin_task(struct http_session *http, size_t opening_count)
 {
     struct http_snapshot *cut = heap_alloc(sizeof *cut);
+    cut->task = (struct http_task){.abandon = abandon, .outlasts_revocation = true};
     cut->http = http;
     cut->openings = opening_count > 0 ? heap_alloc(opening_count * sizeof *cut->openings) : NULL;
     cut->opening_count = opening_count;
-    http->cut = cut;
-    http->is_waiting = true;
+    http_await(http, &cut->task);
     return cut;
 }
 
@@ -74,9 +73,8 @@ static struct http_snapshot *begin_task(struct http_session *http, size_t openin
 static void end_task(struct http_snapshot *cut)
 {
     struct http_session *http = cut->http;
-    Q_CHECK(http->cut == cut);
-    http->cut = NULL;
-    http->is_waiting = false;
+    Q_CHECK(http->task == &cut->task);
+    http_task_ended(http);
     free_task(cut);
     session_wake(http->session);
 }

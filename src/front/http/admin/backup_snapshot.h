@@ -22,7 +22,6 @@
 #define Q_FRONT_HTTP_ADMIN_BACKUP_SNAPSHOT_H
 
 struct http_session;
-struct http_snapshot;
 struct http_words;
 
 /* Each of these answers the request, now or later. The caller has checked the method. */
@@ -36,8 +35,5 @@ void http_snapshot_read_rows(struct http_session *http, const struct http_words 
 void http_snapshot_read_digests(struct http_session *http, const struct http_words *words);
 void http_snapshot_pause(struct http_session *http, const struct http_words *words);
 void http_snapshot_resume(struct http_session *http, const struct http_words *words);
-
-/* Call when the connection has closed. Cancels what it waits for. `cut` may be NULL. */
-void http_snapshot_free(struct http_snapshot *cut);
 
 #endif

@@ -9,9 +9,15 @@
 #include "node/links/upgrade.h"
 #include "node/raft/inspect/group_status.h"
 
+static void abandon(struct http_task *task)
+{
+    http_change_free(LIST_ITEM(task, struct http_change, task));
+}
+
 struct http_change *http_change_new(struct http_session *http, enum http_change_kind kind)
 {
     struct http_change *change = heap_alloc(sizeof *change);
+    change->task = (struct http_task){.abandon = abandon, .outlasts_revocation = true};
     change->http = http;
     change->kind = kind;
     return change;
@@ -40,9 +46,8 @@ void http_change_free(struct http_change *change)
 static void end_change(struct http_change *change)
 {
     struct http_session *http = change->http;
-    Q_CHECK(http->change == change);
-    http->change = NULL;
-    http->is_waiting = false;
+    Q_CHECK(http->task == &change->task);
+    http_task_ended(http);
     http_change_free(change);
     session_wake(http->session);
 }
@@ -337,9 +342,6 @@ static void start_try(struct http_change *change)
 
 void http_change_start(struct http_change *change)
 {
-    struct http_session *http = change->http;
-    Q_CHECK(http->change == NULL && !http->is_waiting);
-    http->change = change;
-    http->is_waiting = true;
+    http_await(change->http, &change->task);
     start_try(change);
 }

@@ -37,6 +37,7 @@ struct http_change {
     bool is_forced; /* Drop: even if it has keys. Otherwise they are counted first. */
 
     /* Private. */
+    struct http_task task;
     struct http_session *http;
     unsigned tries;
     bool is_inviting;

@@ -134,8 +134,7 @@ static bool http_is_busy(const struct front *front, const struct http_session *h
         return http->task->keyspace != KEYSPACE_NONE &&
                swap_gate_is_closed(front, http->task->keyspace);
     }
-    return http->is_waiting && http->change == NULL && http->cut == NULL &&
-           swap_gate_is_closed(front, http->node_request.request.keyspace);
+    return http->is_waiting && swap_gate_is_closed(front, http->node_request.request.keyspace);
 }
 
 static enum swap_answer close_gate(struct front *front, uint64_t client, const keyspace_id ids[2])
