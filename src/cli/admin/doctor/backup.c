@@ -1,5 +1,5 @@
-#include "cli/admin/doctor/backup.h"
-
+/* The check of `quorate doctor` that no log archive lags. */
+#include "cli/admin/doctor/checks.h"
 #include "cli/connect/metrics_page.h"
 
 /* The same threshold as in packaging/alerts.yml. */

@@ -1,5 +1,6 @@
-#include "cli/admin/doctor/bootstrap.h"
-
+/* Checks of `quorate doctor` for bootstrap errors: other clusters that have the same nodes, and a
+ * --cluster list that is ignored. Every finding is an error, never a mere note. */
+#include "cli/admin/doctor/checks.h"
 #include "cli/admin/split_brain.h"
 #include "cli/connect/metrics_page.h"
 

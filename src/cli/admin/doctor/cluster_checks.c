@@ -1,6 +1,5 @@
-#include "cli/admin/doctor/cluster_checks.h"
-
-#include "cli/admin/doctor/lagging_replicas.h"
+/* The checks of `quorate doctor` that examine the whole cluster, by one node's /status. */
+#include "cli/admin/doctor/checks.h"
 #include "cli/admin/keyspace.h"
 #include "cli/admin/status.h"
 #include "cli/admin/upgrade.h"

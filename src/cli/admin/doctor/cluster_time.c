@@ -1,5 +1,5 @@
-#include "cli/admin/doctor/cluster_time.h"
-
+/* Checks of `quorate doctor` on a node's cluster time and on the clocks of its shards. */
+#include "cli/admin/doctor/checks.h"
 #include "cli/connect/metrics_page.h"
 
 #include <math.h>

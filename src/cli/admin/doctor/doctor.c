@@ -1,10 +1,6 @@
 #include "cli/admin/doctor/doctor.h"
 
-#include "cli/admin/doctor/backup.h"
-#include "cli/admin/doctor/cluster_checks.h"
-#include "cli/admin/doctor/expiry.h"
-#include "cli/admin/doctor/node_checks.h"
-#include "cli/admin/doctor/quota.h"
+#include "cli/admin/doctor/checks.h"
 #include "cli/admin/user.h"
 #include "cli/table.h"
 

@@ -1,5 +1,6 @@
-#include "cli/admin/doctor/expiry.h"
-
+/* The check of `quorate doctor` for keyspaces in which an import has suspended ("holds") key expiry
+ * (docs/formats/import.md). */
+#include "cli/admin/doctor/checks.h"
 #include "cli/connect/deadline.h"
 #include "cli/follow/checkpoint.h"
 

@@ -1,4 +1,6 @@
-#include "cli/admin/doctor/lagging_replicas.h"
+/* The check of `quorate doctor` for replicas that are catching up, which /status lists as
+ * `refills`. */
+#include "cli/admin/doctor/checks.h"
 
 /* A restart or a change of leader leaves replicas behind for less time. */
 #define LASTING_S 3

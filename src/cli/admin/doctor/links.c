@@ -1,5 +1,5 @@
-#include "cli/admin/doctor/links.h"
-
+/* A node's lossy links to its peers, for the doctor's check `links`. */
+#include "cli/admin/doctor/checks.h"
 #include "cli/connect/metrics_page.h"
 
 /* As in packaging/alerts.yml. */

@@ -1,14 +1,8 @@
-#include "cli/admin/doctor/node_checks.h"
-
+/* The checks of `quorate doctor` that examine one node, mostly by its /metrics. */
 #include "base/err.h"
 #include "base/os/clock.h"
-#include "cli/admin/doctor/backup.h"
-#include "cli/admin/doctor/bootstrap.h"
-#include "cli/admin/doctor/cluster_time.h"
-#include "cli/admin/doctor/expiry.h"
-#include "cli/admin/doctor/links.h"
+#include "cli/admin/doctor/checks.h"
 #include "cli/admin/doctor/load.h"
-#include "cli/admin/doctor/quota.h"
 #include "cli/connect/credentials.h"
 #include "cli/connect/endpoints.h"
 #include "cli/connect/http_client.h"

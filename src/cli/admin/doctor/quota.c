@@ -1,7 +1,8 @@
-#include "cli/admin/doctor/quota.h"
-
+/* The checks `quota` and `eviction` of `quorate doctor`: keyspaces that refuse writes at their
+ * quota, and queues that an eviction policy could delete. */
 #include "base/os/clock.h"
 #include "base/os/heap.h"
+#include "cli/admin/doctor/checks.h"
 
 #include <stdlib.h>
 #include <string.h>

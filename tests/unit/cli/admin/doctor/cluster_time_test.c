@@ -1,5 +1,5 @@
 /* What the doctor makes of a node's metrics of time. */
-#include "cli/admin/doctor/cluster_time.h"
+#include "cli/admin/doctor/checks.h"
 #include "harness/test.h"
 
 #include <string.h>

@@ -1,7 +1,7 @@
 /* cli/admin/doctor/lagging_replicas: which refills are wrong, which are notes, and which are too
  * short. */
 #include "base/os/buf.h"
-#include "cli/admin/doctor/lagging_replicas.h"
+#include "cli/admin/doctor/checks.h"
 #include "harness/test.h"
 
 TEST(a_failed_snapshot_is_wrong_at_once_and_a_voter_that_stays_behind_later)
