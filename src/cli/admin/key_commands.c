@@ -36,9 +36,9 @@ __attribute__((format(printf, 2, 3))) static void print_error(const struct key_c
     va_start(arguments, format);
     (void)vsnprintf(text, sizeof text, format, arguments);
     va_end(arguments);
-    (void)fprintf(verb->errors, "quorate %s: ", verb->command);
-    terminal_write(verb->errors, bytes_of_text(text), TERMINAL_MESSAGE);
-    (void)fputc('\n', verb->errors);
+    (void)fprintf(verb->client->errors, "quorate %s: ", verb->client->command);
+    terminal_write(verb->client->errors, bytes_of_text(text), TERMINAL_MESSAGE);
+    (void)fputc('\n', verb->client->errors);
 }
 
 static void add_bytes(struct key_request *request, struct bytes word)
@@ -143,9 +143,9 @@ static void make_id(struct key_request *request)
 static enum cli_exit run_request(struct key_request *request)
 {
     struct cluster_session *session = &request->session;
-    session->locator = request->verb->locator;
+    session->locator = request->verb->client->locator;
     (void)snprintf(session->label, sizeof session->label, "%s", request->verb->keyspace);
-    struct retry retry = retry_begin(session->locator, request->verb->timeout_ms);
+    struct retry retry = retry_begin(session->locator, request->verb->client->timeout_ms);
     retry.is_deadline_final = !session->learns_members;
     make_id(request);
     /* An attempt may have taken effect. A later refusal does not clear this. */
@@ -194,7 +194,7 @@ static enum cli_exit print_value(const struct key_command *verb,
                                  struct bytes key,
                                  struct bytes value)
 {
-    if (verb->output == CLI_JSON) {
+    if (verb->client->output == CLI_JSON) {
         json_t *text = json_text(verb, value);
         if (text == NULL) {
             return CLI_ERROR;
@@ -202,12 +202,12 @@ static enum cli_exit print_value(const struct key_command *verb,
         cluster_print_json_new(json_pack("{so* so}", "key",
                                          json_stringn((const char *)key.data, key.size), "value",
                                          text),
-                               verb->out);
+                               verb->client->out);
         return CLI_OK;
     }
-    terminal_write(verb->out, value, TERMINAL_VALUE);
-    if (verb->output == CLI_TABLE) {
-        (void)fputc('\n', verb->out);
+    terminal_write(verb->client->out, value, TERMINAL_VALUE);
+    if (verb->client->output == CLI_TABLE) {
+        (void)fputc('\n', verb->client->out);
     }
     return CLI_OK;
 }
@@ -270,7 +270,7 @@ static enum cli_exit ask_number(struct key_request *request, int64_t *out_number
     const struct key_command *verb = request->verb;
     if (code == CLI_OK) {
         *out_number = answer_to(request)->number;
-        (void)fprintf(verb->out, "%lld\n", (long long)*out_number);
+        (void)fprintf(verb->client->out, "%lld\n", (long long)*out_number);
     }
     cluster_session_close(&request->session);
     return code;
@@ -310,15 +310,15 @@ static enum cli_exit print_keys(const struct key_request *request, json_t *all)
     const struct resp_connection *connection = request->session.connection;
     for (size_t i = 3; i < connection->item_count; i++) {
         const struct bytes key = connection->items[i].bytes;
-        json_t *text = verb->output == CLI_JSON ? json_text(verb, key) : NULL;
-        if (verb->output == CLI_JSON && text == NULL) {
+        json_t *text = verb->client->output == CLI_JSON ? json_text(verb, key) : NULL;
+        if (verb->client->output == CLI_JSON && text == NULL) {
             return CLI_ERROR;
         }
         if (text != NULL) {
             (void)json_array_append_new(all, text);
         } else {
-            terminal_write(verb->out, key, TERMINAL_ITEM);
-            (void)fputc('\n', verb->out);
+            terminal_write(verb->client->out, key, TERMINAL_ITEM);
+            (void)fputc('\n', verb->client->out);
         }
     }
     return CLI_OK;
@@ -350,8 +350,8 @@ enum cli_exit key_command_scan(const struct key_command *verb, struct bytes pref
             code = print_keys(&request, all);
         }
     } while (code == CLI_OK && strcmp(cursor, "0") != 0);
-    if (code == CLI_OK && verb->output == CLI_JSON) {
-        cluster_print_json(all, verb->out);
+    if (code == CLI_OK && verb->client->output == CLI_JSON) {
+        cluster_print_json(all, verb->client->out);
     }
     json_decref(all);
     buf_deinit(&pattern);

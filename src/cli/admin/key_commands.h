@@ -9,22 +9,16 @@
 #define Q_CLI_ADMIN_KEY_COMMANDS_H
 
 #include "base/bytes.h"
-#include "cli/text/output.h"
+#include "cli/connect/cluster_client.h"
 
 #include <stdbool.h>
 #include <stdint.h>
 
-struct locator;
-
 struct key_command {
-    const char *command;     /* The subcommand, such as "get". Every error message names it. */
-    const char *level;       /* Consistency level. Empty means the keyspace's default. */
-    const char *keyspace;    /* The keyspace's name or number. */
-    struct locator *locator; /* Borrowed. */
-    int timeout_ms;          /* Limits the whole command; for scan, each reply. */
-    enum cli_output output;
-    FILE *out;
-    FILE *errors;
+    const struct cluster_client
+        *client;          /* Its timeout limits the whole command; for scan, each reply. */
+    const char *level;    /* Consistency level. Empty means the keyspace's default. */
+    const char *keyspace; /* The keyspace's name or number. */
 };
 
 /* The optional conditions and expiry of `put`. */

@@ -15,10 +15,4 @@ static const struct option_table doctor_options = {
     .count = sizeof specs / sizeof specs[0],
 };
 
-static enum cli_exit run(const struct options *options, const struct cluster_client *client)
-{
-    (void)options;
-    return doctor_run(client);
-}
-
-const struct subcommand doctor_command = {"doctor", &doctor_options, .run = run};
+const struct subcommand doctor_command = {"doctor", &doctor_options, .show = doctor_run};

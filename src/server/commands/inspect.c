@@ -48,16 +48,9 @@ static const struct option_table conflict_options = {
     .count = sizeof conflict_specs / sizeof conflict_specs[0],
 };
 
-static enum cli_exit run_conflicts(const struct options *options,
-                                   const struct cluster_client *client)
-{
-    (void)options;
-    return inspect_conflicts(client);
-}
-
 static const struct subcommand subcommands[] = {
     {"key", &key_options, .run = run_key},
-    {"conflicts", &conflict_options, .run = run_conflicts},
+    {"conflicts", &conflict_options, .show = inspect_conflicts},
 };
 
 const struct subcommands inspect_command = {

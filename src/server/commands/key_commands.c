@@ -27,15 +27,8 @@ static const struct option_spec verb_specs[] = {VERB_OPTIONS};
 static struct key_command verb_of(const struct options *options,
                                   const struct cluster_client *client)
 {
-    return (struct key_command){.command = client->command,
-
-                                .locator = client->locator,
-                                .level = options_text(options, "level"),
-                                .keyspace = options_text(options, "keyspace"),
-                                .timeout_ms = client->timeout_ms,
-                                .output = client->output,
-                                .out = client->out,
-                                .errors = client->errors};
+    return (struct key_command){client, options_text(options, "level"),
+                                options_text(options, "keyspace")};
 }
 
 /* Gets the value from the second operand or, if that is "-", from stdin into the caller's `memory`.

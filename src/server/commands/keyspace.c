@@ -214,12 +214,6 @@ static void set_splits(json_t *body, const struct options *options)
 
 /* --- Running ---------------------------------------------------------------------------------- */
 
-static enum cli_exit run_list(const struct options *options, const struct cluster_client *client)
-{
-    (void)options;
-    return keyspace_list(client);
-}
-
 static enum cli_exit run_create(const struct options *options, const struct cluster_client *client)
 {
     const struct keyspace_request request = {
@@ -267,7 +261,7 @@ static enum cli_exit run_drop(const struct options *options, const struct cluste
 }
 
 static const struct subcommand subcommands[] = {
-    {"list", &list_options, .run = run_list},
+    {"list", &list_options, .show = keyspace_list},
     {"create", &create_options, .run = run_create},
     {"alter", &alter_options, .run = run_alter},
     {"drop", &drop_options, .run = run_drop},

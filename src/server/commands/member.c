@@ -167,12 +167,6 @@ static bool read_peer(const struct cluster_client *client,
     return true;
 }
 
-static enum cli_exit run_list(const struct options *options, const struct cluster_client *client)
-{
-    (void)options;
-    return member_list(client);
-}
-
 static enum cli_exit run_add(const struct options *options, const struct cluster_client *client)
 {
     struct member_request request = make_request(options, client);
@@ -238,7 +232,7 @@ static enum cli_exit run_may_stop(const struct options *options,
 }
 
 static const struct subcommand subcommands[] = {
-    {"list", &list_options, .run = run_list},
+    {"list", &list_options, .show = member_list},
     {"add", &add_options, .run = run_add},
     {"drain", &drain_options, .run = run_drain},
     {"replace", &replace_options, .run = run_replace},

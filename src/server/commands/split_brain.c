@@ -25,19 +25,13 @@ static const struct option_table keep_options = {
     .operands_max = 1,
 };
 
-static enum cli_exit run_status(const struct options *options, const struct cluster_client *client)
-{
-    (void)options;
-    return split_brain_status(client);
-}
-
 static enum cli_exit run_keep(const struct options *options, const struct cluster_client *client)
 {
     return split_brain_keep(client, options->operands[0]);
 }
 
 static const struct subcommand subcommands[] = {
-    {"status", &foreign_options, .run = run_status},
+    {"status", &foreign_options, .show = split_brain_status},
     {"keep", &keep_options, .run = run_keep},
 };
 

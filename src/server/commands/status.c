@@ -19,10 +19,4 @@ static const struct option_table status_options = {
     .count = sizeof specs / sizeof specs[0],
 };
 
-static enum cli_exit run(const struct options *options, const struct cluster_client *client)
-{
-    (void)options;
-    return status_run(client);
-}
-
-const struct subcommand status_command = {"status", &status_options, .run = run};
+const struct subcommand status_command = {"status", &status_options, .show = status_run};

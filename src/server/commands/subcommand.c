@@ -52,7 +52,11 @@ static int run_with(const struct subcommand *command, struct options *options)
     };
     const bool can_run =
         !has_cluster || command->is_unlocated || cluster_options_locate(options, locator);
-    const int code = can_run ? (int)command->run(options, &client) : EXIT_ERROR;
+    int code = EXIT_ERROR;
+    if (can_run) {
+        code =
+            (int)(command->show != NULL ? command->show(&client) : command->run(options, &client));
+    }
     heap_free(locator);
     return fflush(stdout) != 0 || ferror(stdout) != 0 ? EXIT_ERROR : code;
 }

@@ -10,6 +10,8 @@ struct subcommand {
     const char *name;                 /* "drain" */
     const struct option_table *table; /* Its `command` field has both words. */
     enum cli_exit (*run)(const struct options *options, const struct cluster_client *client);
+    /* Replaces `run` in a command that has only the common flags. */
+    enum cli_exit (*show)(const struct cluster_client *client);
     bool is_unlocated; /* `run` calls cluster_options_locate itself if it needs a node. */
 };
 

@@ -57,12 +57,6 @@ static bool check_name(const struct cluster_client *client, const char *name)
     return false;
 }
 
-static enum cli_exit run_list(const struct options *options, const struct cluster_client *client)
-{
-    (void)options;
-    return user_list(client);
-}
-
 static enum cli_exit run_set(const struct options *options, const struct cluster_client *client)
 {
     if (!check_name(client, options->operands[0])) {
@@ -79,7 +73,7 @@ static enum cli_exit run_delete(const struct options *options, const struct clus
 }
 
 static const struct subcommand subcommands[] = {
-    {"list", &list_options, .run = run_list},
+    {"list", &list_options, .show = user_list},
     {"set", &set_options, .run = run_set},
     {"delete", &user_delete_options, .run = run_delete},
 };
