@@ -35,7 +35,7 @@ static size_t check_owner(const struct machine *machine, const struct lock_owner
                                            : buf_size(&owner->deliveries) == 0);
     if (owner->state == LOCK_HELD) {
         Q_CHECK(table->wide_holder == (lock_owner_is_wide(owner) ? owner : NULL));
-        Q_CHECK(owner->stamp != 0 && owner->stamp <= machine->meta.shard_time);
+        Q_CHECK(owner->stamp != 0 && owner->stamp <= machine->meta.shard_time + 1);
     }
     /* A waiter must really be blocked, or a grant was missed. Shard time can be set back, so treat
      * every shared lock's deadline as passed. */

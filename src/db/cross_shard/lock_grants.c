@@ -53,8 +53,9 @@ static bool is_still_here(const struct machine *machine, const struct lock_owner
     return shard_has_scope(machine, &owner->head);
 }
 
-int locks_grant(struct machine *machine)
+int locks_grant(struct machine *machine, hlc_time written)
 {
+    const bool is_taken = written == machine->meta.shard_time;
     struct list *candidates = &machine->locks->candidates;
     struct lock_owner *granted = NULL;
     size_t count = 0;
@@ -69,6 +70,7 @@ int locks_grant(struct machine *machine)
         if (owner->kind == OWNER_RESERVES || is_still_here(machine, owner)) {
             Q_MARK(LOCK_GRANTED_AT_RELEASE);
             err = lock_owner_grant(machine, owner);
+            owner->stamp += is_taken && owner->head.scope != LOCK_WRITES ? 1 : 0;
             granted = owner;
             count++;
         } else {
@@ -77,7 +79,7 @@ int locks_grant(struct machine *machine)
         }
         lock_owner_store(machine, owner);
     }
-    if (count == 1) {
+    if (count == 1 && !is_taken) {
         granted->has_own_stamp = true;
     }
     return err;

@@ -141,7 +141,7 @@ static int begin_round(struct machine *machine,
     }
     restart_recovery(owner);
     lock_owner_store(machine, owner);
-    return err == Q_OK ? locks_grant(machine) : err;
+    return err == Q_OK ? locks_grant(machine, 0) : err;
 }
 
 static int apply_round(struct machine *machine,
@@ -247,6 +247,11 @@ static int apply_writes(struct machine *machine,
     return write_set_apply(machine, &outcome->writes, outcome->stamp);
 }
 
+static hlc_time version_of(const struct machine *machine, const struct outcome *outcome)
+{
+    return outcome->writes.flags == WRITES_COMMANDS ? machine->meta.shard_time : outcome->stamp;
+}
+
 int cross_shard_decide(struct machine *machine, const struct request *request, struct buf *reply)
 {
     struct outcome outcome;
@@ -270,7 +275,7 @@ int cross_shard_decide(struct machine *machine, const struct request *request, s
     restart_recovery(owner);
     lock_owner_store_decision(machine, owner, request->args[2]);
     const int err = apply_writes(machine, &outcome, stamp_size, reply);
-    return err == Q_OK ? locks_grant(machine) : err;
+    return err == Q_OK ? locks_grant(machine, version_of(machine, &outcome)) : err;
 }
 
 /* With stamp 0 the group has no lock here, and is decided if its keys are free. a = 1: an earlier
@@ -321,7 +326,7 @@ int cross_shard_commit(struct machine *machine, const struct request *request, s
     lock_owner_remove(machine, owner);
     const int err =
         is_granted ? apply_writes(machine, &outcome, 0, reply) : reply_answer(reply, ANSWER_OK);
-    return err == Q_OK ? locks_grant(machine) : err;
+    return err == Q_OK ? locks_grant(machine, is_granted ? version_of(machine, &outcome) : 0) : err;
 }
 
 int cross_shard_abort(struct machine *machine, const struct request *request, struct buf *reply)
@@ -342,7 +347,7 @@ int cross_shard_abort(struct machine *machine, const struct request *request, st
     }
     Q_MARK(LOCK_ABORTED);
     lock_owner_remove(machine, owner);
-    return locks_grant(machine);
+    return locks_grant(machine, 0);
 }
 
 /* a = 1: the coordinator may not know the outcome, and may still ask for it. */

@@ -22,8 +22,9 @@ int answer_waiting(const struct machine *machine,
  * row. */
 int lock_owner_grant(struct machine *machine, struct lock_owner *owner);
 /* Called at the end of a log entry that has changed the lock table: grants locks to the waiters
- * that the entry has unblocked. */
-int locks_grant(struct machine *machine);
+ * that the entry has unblocked. `written` is the version of the entry's own writes, or 0. If that
+ * is the entry's stamp, the grants get the next one, so that no key has one version twice. */
+int locks_grant(struct machine *machine, hlc_time written);
 
 /* ---- shard_reads.c ---- */
 

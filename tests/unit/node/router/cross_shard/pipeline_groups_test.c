@@ -259,6 +259,27 @@ TEST(a_version_that_a_client_sees_belongs_to_one_write)
     close_all();
 }
 
+TEST(a_transaction_that_waited_for_a_group_writes_a_later_version)
+{
+    open_three_shards();
+    caller.pipeline.shows_versions = true;
+    send_all("SET a 1; SET b 1; SET c 1; SET {a}x 1");
+    keep_first(OP_COMMIT);
+    static struct caller other;
+    other = (struct caller){.world = &world, .node = node_of("a")};
+    const struct answer *write = caller_send(&other, "MSET b 2 {c}x 2");
+    world_run_for(&world, 20);
+    EXPECT(write->count == 0);
+    deliver_kept();
+    EXPECT(replies_are("OK; OK; OK; OK") && answer_says(&world, write, "OK"));
+    const struct answer *read = caller_send(&other, "GET b");
+    EXPECT(answer_says(&world, read, "2"));
+    EXPECT(caller.answers[1].request.version.hlc != 0);
+    EXPECT(read->request.version.hlc > caller.answers[1].request.version.hlc);
+    caller_close(&other);
+    close_all();
+}
+
 static void ignore_reply(struct node_request *request, struct bytes reply)
 {
     (void)request;
