@@ -44,7 +44,8 @@ static int64_t increment(node_id at, const char *key)
     return answer.item.integer;
 }
 
-static void begin(void)
+/* Once a shard has a CRDT value, its strings are written as CRDTs too. */
+static void begin(bool has_crdts)
 {
     loose_open_tweaked(4, 2, tweak);
     world.dials = true;
@@ -54,8 +55,10 @@ static void begin(void)
     world.places[leaver].may_fail = true;
     loose_set(other, LEVEL_ALL, "k", "shared");
     loose_set(other, LEVEL_ALL, "dropped", "shared");
-    REQUIRE(run_integer(other, OP_SADD, "set", "shared") == 1);
-    REQUIRE(increment(leaver, "count") == 1);
+    if (has_crdts) {
+        REQUIRE(run_integer(other, OP_SADD, "set", "shared") == 1);
+        REQUIRE(increment(leaver, "count") == 1);
+    }
     loose_settle();
     loose_cut_off(leaver, true);
     loose_set(leaver, LEVEL_ONE, "k", "unique");
@@ -124,33 +127,45 @@ static uint64_t count_tombstones(void)
     return count;
 }
 
-TEST(its_writes_merge_by_their_stamps_also_after_a_reshard)
+static void merge_by_stamps(bool has_crdts)
 {
-    begin();
+    begin(has_crdts);
     loose_set(leaver, LEVEL_ONE, "replaced", "early");
     loose_set(leaver, LEVEL_ONE, "deleted", "early");
-    EXPECT(run_integer(leaver, OP_DEL, "dropped", NULL) == 1);
+    REQUIRE(run_integer(leaver, OP_DEL, "dropped", NULL) == 1);
     remove_leaver();
     loose_set(other, LEVEL_ALL, "replaced", "late");
     loose_set(other, LEVEL_ALL, "deleted", "late");
-    EXPECT(run_integer(other, OP_DEL, "deleted", NULL) == 1);
+    REQUIRE(run_integer(other, OP_DEL, "deleted", NULL) == 1);
     reshard();
     root_run_for(&world, 5000);
-    EXPECT(count_tombstones() > 0);
+    REQUIRE(count_tombstones() > 0);
     return_and_stop();
-    EXPECT(loose_holds(other, LEVEL_ALL, "k", "unique"));
-    EXPECT(loose_holds(other, LEVEL_ALL, "replaced", "late"));
-    EXPECT(loose_holds(other, LEVEL_ALL, "deleted", NULL));
-    EXPECT(loose_holds(other, LEVEL_ALL, "dropped", NULL));
-    EXPECT(files_of(leaver).newest == 0);
+    REQUIRE(loose_holds(other, LEVEL_ALL, "k", "unique"));
+    REQUIRE(loose_holds(other, LEVEL_ALL, "replaced", "late"));
+    REQUIRE(loose_holds(other, LEVEL_ALL, "deleted", NULL));
+    REQUIRE(loose_holds(other, LEVEL_ALL, "dropped", NULL));
+    REQUIRE(files_of(leaver).newest == 0);
     root_run_for(&world, 3000);
+}
+
+TEST(its_plain_values_merge_by_their_stamps_after_a_reshard)
+{
+    merge_by_stamps(false);
+    EXPECT(count_tombstones() == 0);
+    loose_close();
+}
+
+TEST(its_strings_beside_crdts_merge_by_their_stamps_after_a_reshard)
+{
+    merge_by_stamps(true);
     EXPECT(count_tombstones() == 0);
     loose_close();
 }
 
 TEST(its_members_and_increments_merge_after_a_reshard)
 {
-    begin();
+    begin(true);
     EXPECT(run_integer(leaver, OP_SADD, "set", "unique") == 1);
     EXPECT(run_integer(leaver, OP_SADD, "set", "removed") == 1);
     EXPECT(run_integer(leaver, OP_SREM, "set", "shared") == 1);
@@ -175,7 +190,7 @@ TEST(its_members_and_increments_merge_after_a_reshard)
 
 TEST(a_late_node_sets_its_writes_aside_and_any_member_can_merge_them)
 {
-    begin();
+    begin(true);
     remove_leaver();
     root_run_for(&world, WAIT_MS + 2000);
     EXPECT(root_map(&world)->awaited_count == 0);
@@ -213,7 +228,7 @@ TEST(a_late_node_sets_its_writes_aside_and_any_member_can_merge_them)
 /* The node's first news is that its removal was cancelled after it had lost its replica. */
 TEST(a_member_saves_a_dropped_replica_and_goes_on)
 {
-    begin();
+    begin(true);
     remove_leaver();
     REQUIRE(cluster_map_node(root_map(&world), leaver) != NULL);
     struct view *view = &loose_node(leaver)->ctx->view;
