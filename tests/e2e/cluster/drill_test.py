@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-# takes: 70 s
+# takes: 75 s
 # time limit: 600 s
 """A disaster drill with everything at once: two sites with TLS and users, databases that SELECT has
 created, a cache, an archiver, the guide's clients, libquorate and a browser. Each site falls silent
@@ -273,6 +273,7 @@ class Drill:
         sites, node = self.sites, SITES[kept][0]
         self.browser.take_claims()
         sites.signal(lost, signal.SIGSTOP)
+        self.archiver.process.send_signal(signal.SIGCONT)
         poll(lambda: not sites.status(node)["map_group"]["available"], "the majority is gone")
         began = time.time()
         code, out, err = sites.tool(node, "recover", "zone", lost)
@@ -311,6 +312,8 @@ def first_loss():
 @case("the site wakes, acknowledges nothing of its own, and rejoins")
 def first_return():
     drill = start()
+    # Until the next loss, so that it knows none of that loss's survivors as a member.
+    drill.archiver.process.send_signal(signal.SIGSTOP)
     drill.bring_back("east")
     drill.browser.look(where=".verdict", text="Healthy")
     claims = drill.browser.take_claims()

@@ -17,6 +17,23 @@
 #define TIMEOUT_MS_MIN 2000
 #define TIMEOUT_MS_MAX 300000
 
+/* Asks the node whether a recovery has made its cluster from ours. If so, sets `successor`, and
+ * moves the locator there. `address` must not be the locator's own buffer. */
+static void find_successor(struct log_client *client, const char *address)
+{
+    struct locator *locator = client->snapshots->client.locator;
+    struct cluster_client node = cluster_client_at(&client->snapshots->client, address);
+    node.locator = NULL; /* The request must name no cluster. */
+    json_t *status = cluster_fetch_members(&node, NULL);
+    const char *id = cluster_text(status, "cluster_id");
+    if (cluster_succeeds(status, locator->cluster_id) &&
+        manifest_read_hex(id, &client->successor)) {
+        locator_start_at(locator, address, id);
+        client->refreshed_at_ms = 0;
+    }
+    json_decref(status);
+}
+
 /* Fetches the member list again if that is due, keeping each node's timeout and retry state. */
 static void update_nodes(struct log_client *client, bool is_urgent)
 {
@@ -25,9 +42,15 @@ static void update_nodes(struct log_client *client, bool is_urgent)
             client->refreshed_at_ms + (is_urgent ? REFRESH_SOON_MS : REFRESH_MS)) {
             return;
         }
-        (void)snapshot_client_refresh(client->snapshots); /* On failure, the last list is used. */
+        /* On failure, the last list is used. It may lack the survivors of a recovery, but the
+         * locator has then moved to a node that answers. */
+        if (!snapshot_client_refresh(client->snapshots)) {
+            char address[ENDPOINT_SIZE];
+            memcpy(address, client->snapshots->client.locator->address, sizeof address);
+            find_successor(client, address);
+        }
     }
-    client->refreshed_at_ms = clock_monotonic_ms();
+    client->refreshed_at_ms = client->successor != 0 ? 0 : clock_monotonic_ms();
     client->has_failure = false;
     const json_t *members = json_object_get(client->snapshots->cluster, "nodes");
     struct log_node nodes[CLUSTER_NODES_MAX];
@@ -64,23 +87,6 @@ static bool call_node(struct log_client *client,
                        : needed_ms > decayed_ms   ? needed_ms
                                                   : decayed_ms;
     return err == Q_OK;
-}
-
-/* Asks a node that belongs to another cluster whether a recovery has made that from ours. If so,
- * sets `successor`, and moves the locator there. */
-static void find_successor(struct log_client *client, const char *address)
-{
-    struct locator *locator = client->snapshots->client.locator;
-    struct cluster_client node = cluster_client_at(&client->snapshots->client, address);
-    node.locator = NULL; /* The request must name no cluster. */
-    json_t *status = cluster_fetch_members(&node, NULL);
-    const char *id = cluster_text(status, "cluster_id");
-    if (cluster_succeeds(status, locator->cluster_id) &&
-        manifest_read_hex(id, &client->successor)) {
-        locator_start_at(locator, address, id);
-        client->refreshed_at_ms = 0;
-    }
-    json_decref(status);
 }
 
 /* The result's status is 0 if there was no answer. The caller owns the body. */
