@@ -187,11 +187,11 @@ static bool is_silent(const struct resp_session *resp)
     return resp->replies_off || resp->skip_this;
 }
 
-static void halt_on_error(struct resp_session *resp, struct bytes printed)
+static void halt_on_error(struct resp_session *resp, struct bytes printed, uint64_t ticket)
 {
     if (printed.size > 0 && printed.data[0] == '-') {
         const struct bytes error = bytes_of(printed.data + 1, printed.size - 1);
-        pipeline_note_outcome(&resp->session->pipeline, reply_outcome_of_error(error));
+        pipeline_note_outcome_at(&resp->session->pipeline, reply_outcome_of_error(error), ticket);
     }
 }
 
@@ -201,7 +201,7 @@ Q_NOINLINE static void dispatch_answer(struct resp_session *resp,
                                        struct bytes printed)
 {
     resp_count_printed(resp, command, 0, printed);
-    halt_on_error(resp, printed);
+    halt_on_error(resp, printed, resp->session->pipeline.last_ticket);
     const struct immediate_reply reply = reply_queue_begin(resp);
     buf_append(reply.out, printed);
     reply_queue_end(resp, reply, is_silent(resp));
@@ -472,7 +472,7 @@ void resp_task_ended(struct resp_task *task, struct bytes printed)
     slow_task_answered(slot);
     isolation_note_reply(resp, printed);
     if ((slot->command->flags & COMMAND_WRITE) != 0) {
-        halt_on_error(resp, printed);
+        halt_on_error(resp, printed, 0);
     }
     if (!slot->is_silent) {
         buf_append(slot_reply(slot), printed);

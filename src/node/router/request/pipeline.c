@@ -16,15 +16,23 @@ void pipeline_deinit(struct pipeline *pipeline)
     *pipeline = (struct pipeline){0};
 }
 
-void pipeline_note_outcome(struct pipeline *pipeline, enum reply_outcome outcome)
+void pipeline_note_outcome_at(struct pipeline *pipeline,
+                              enum reply_outcome outcome,
+                              uint64_t ticket)
 {
     const bool halts = pipeline->on_error == ON_ERROR_STRICT ||
                        (pipeline->on_error == ON_ERROR_HALT && reply_outcome_is_transient(outcome));
     pipeline->has_had_doubt |= outcome == REPLY_OUTCOME_IN_DOUBT;
-    if (halts && !pipeline->is_halted) {
+    if (halts && (!pipeline->is_halted || ticket < pipeline->halted_after)) {
         pipeline->is_halted = true;
         pipeline->halt_cause = outcome;
+        pipeline->halted_after = ticket;
     }
+}
+
+void pipeline_note_outcome(struct pipeline *pipeline, enum reply_outcome outcome)
+{
+    pipeline_note_outcome_at(pipeline, outcome, 0);
 }
 
 void pipeline_resume(struct pipeline *pipeline, enum on_error on_error)

@@ -84,6 +84,9 @@ struct pipeline {
     uint64_t only_lane;
     uint32_t window; /* Held requests to release together; restarts at 1 after a rejection. */
     uint64_t id;     /* 0 = not used yet. */
+    /* The ticket of the last request that has entered, and of the last that a halt lets run. */
+    uint64_t last_ticket;
+    uint64_t halted_after;
     /* The lane of the first request since the lanes were empty, which is usually the only lane, and
      * its last request or NULL. The tails of other lanes are in the router's table. */
     uint64_t first_lane;
@@ -115,6 +118,7 @@ struct pipeline_place {
         struct list link;           /* In the backlog. */
     };
     uint64_t lane;
+    uint64_t ticket;  /* Counts the pipeline's requests from 1. */
     raft_term term;   /* For a write in flight: the only term in which it can enter the log. */
     uint64_t carrier; /* For a read: id of the write that it is attached to; 0 = none. */
     /* For a read that others may overlap: a time that its shard had committed when it started. It
@@ -138,11 +142,21 @@ static inline bool pipeline_spans_shards(const struct pipeline *pipeline,
                                                     : keyspace->order == CLUSTER_ORDER_FULL;
 }
 
+static inline bool pipeline_halts(const struct pipeline *pipeline,
+                                  const struct pipeline_place *place)
+{
+    return pipeline->is_halted && place->ticket > pipeline->halted_after;
+}
+
 /* Releases what the pipeline owns. None of its connection's requests may be in flight. */
 void pipeline_deinit(struct pipeline *pipeline);
 /* Records that a command of the connection was refused or has an unknown outcome, in the node or in
  * the front end. This may halt the pipeline. */
 void pipeline_note_outcome(struct pipeline *pipeline, enum reply_outcome outcome);
+/* The same, but a halt lets the requests up to `ticket` run: they came before that command. */
+void pipeline_note_outcome_at(struct pipeline *pipeline,
+                              enum reply_outcome outcome,
+                              uint64_t ticket);
 /* Call it when the pipeline's announcing_count has fallen to 0. */
 void router_resume_pipeline(struct router *router, struct pipeline *pipeline);
 /* Accepts requests again after a halt. `on_error` sets which errors halt the pipeline next. */

@@ -11,7 +11,9 @@ Q_NOINLINE static void note_error(const struct node_context *ctx,
 {
     /* The error of a write that has run, such as WRONGTYPE, is stored under its request id. */
     if (outcome != REPLY_OUTCOME_FAILED || request->refused) {
-        pipeline_note_outcome(request->pipeline, outcome);
+        const bool spares_earlier = request->order.is_queued && outcome != REPLY_OUTCOME_IN_DOUBT;
+        pipeline_note_outcome_at(request->pipeline, outcome,
+                                 spares_earlier ? request->order.ticket : 0);
     }
     if (outcome == REPLY_OUTCOME_IN_DOUBT) {
         barrier_note_doubt(ctx, request, attempt);
@@ -52,8 +54,8 @@ bool lanes_accept_reply(struct router *router,
     if (pipeline == NULL || request == pipeline->barrier) {
         return true;
     }
-    const bool is_early =
-        place->previous != NULL || place->is_stale || (place->is_queued && pipeline->is_halted);
+    const bool is_early = place->previous != NULL || place->is_stale ||
+                          (place->is_queued && pipeline_halts(pipeline, place));
     if (is_early && !request_is_write(request) && !request->refused && place->carrier == 0 &&
         !reply_outcome_is_transient(outcome)) {
         if (place->overlaps && overlap_keep_reply(router, request, reply)) {
@@ -96,7 +98,9 @@ struct node_request *lanes_successor(const struct node_request *request)
         next = lanes_backlog_first(pipeline);
     }
     const bool is_free = next != NULL && next->state == REQUEST_HELD && next->order.carrier == 0;
-    return is_free && !pipeline->is_halted && buf_size(&pipeline->doubts) == 0 ? next : NULL;
+    return is_free && !pipeline_halts(pipeline, &next->order) && buf_size(&pipeline->doubts) == 0
+               ? next
+               : NULL;
 }
 
 void lanes_hold_again(struct router *router, struct node_request *request)
@@ -119,7 +123,7 @@ enum lane_turn lanes_turn_of(const struct node_request *request)
     if (!place->overlaps) {
         return TURN_HAS_COME;
     }
-    if (place->is_stale || request->pipeline->is_halted) {
+    if (place->is_stale || pipeline_halts(request->pipeline, place)) {
         return TURN_IS_LOST;
     }
     const bool is_logged = previous != NULL && request_is_write(previous) &&

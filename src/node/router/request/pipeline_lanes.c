@@ -156,7 +156,8 @@ bool lanes_try_queue(struct router *router, struct node_request *request)
     if (request->order.is_in_backlog) {
         list_remove(&request->order.link);
     }
-    request->order = (struct pipeline_place){.previous = tail, .lane = lane, .is_queued = true};
+    request->order = (struct pipeline_place){
+        .previous = tail, .lane = lane, .ticket = request->order.ticket, .is_queued = true};
     replace_tail(router, pipeline, lane, tail, request);
     pipeline->queued_count++;
     return true;

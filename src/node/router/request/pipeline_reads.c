@@ -68,7 +68,7 @@ Q_NOINLINE bool overlap_keep_reply(struct router *router,
                                    struct node_request *read,
                                    struct bytes reply)
 {
-    if (read->pipeline->is_halted || !results_have_room(router) ||
+    if (pipeline_halts(read->pipeline, &read->order) || !results_have_room(router) ||
         lanes_is_leaderless(router->ctx, read)) {
         return false;
     }
@@ -100,7 +100,7 @@ Q_NOINLINE void overlap_pass_on(const struct node_request *read)
 
 Q_NOINLINE bool overlap_deliver(struct router *router, struct node_request *head)
 {
-    if (!head->order.is_stale && !head->pipeline->is_halted) {
+    if (!head->order.is_stale && !pipeline_halts(head->pipeline, &head->order)) {
         Q_MARK(READ_OVERLAPPED);
         struct payload *reply = payload_ref(head->early_reply);
         request_finish(router, head, payload_bytes(reply));

@@ -104,7 +104,7 @@ static bool awaits_announcement(const struct node_request *request)
 static bool may_start(struct router *router, struct node_request *request, bool can_follow)
 {
     const bool is_head = request->order.previous == NULL;
-    if (request->pipeline->is_halted) {
+    if (pipeline_halts(request->pipeline, &request->order)) {
         refuse_halted(router, request);
         return false;
     }
@@ -231,7 +231,7 @@ bool lanes_enter(struct router *router, struct node_request *request)
         op_has(request->request.op, COMMAND_OF_SHARD | COMMAND_UNORDERED)) {
         return true;
     }
-    request->order = (struct pipeline_place){0};
+    request->order = (struct pipeline_place){.ticket = ++pipeline->last_ticket};
     if (!list_is_empty(&pipeline->backlog) || !lanes_try_queue(router, request)) {
         request_move(request, REQUEST_HELD);
         request->order.is_in_backlog = true;

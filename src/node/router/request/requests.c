@@ -179,11 +179,13 @@ Q_NOINLINE void request_refuse_unsubmitted(struct node_request *request,
 {
     struct buf reply = {0};
     reply_error(&reply, error_prefix(error), "%s", text);
+    const bool is_new = request->state == REQUEST_NEW;
     request_move(request, REQUEST_DONE);
     request->refused = true;
     request->forwarded_to = NODE_NONE;
     if (request->pipeline != NULL) {
-        pipeline_note_outcome(request->pipeline, error_outcome(error));
+        pipeline_note_outcome_at(request->pipeline, error_outcome(error),
+                                 is_new ? request->pipeline->last_ticket : 0);
     }
     request_answer(request, error, buf_bytes(&reply));
     buf_deinit(&reply);
