@@ -65,6 +65,7 @@
 #include "node/router/blocking/blocking.h"
 #include "node/router/dispatch/dispatch.h"
 #include "node/router/engine/raft_engine.h"
+#include "node/router/forward/forwarding.h"
 #include "node/router/forward/large_replies.h"
 #include "node/router/key_stats/hit_counts.h"
 #include "node/router/key_stats/key_stats.h"
@@ -330,6 +331,7 @@ void node_turn(struct node *node)
     run_turn(node);
     requests_dispatch(node->router);
     scripting_end_turn(node->router);
+    forwarding_end_turn(node->router);
     if (node->ctx->failure != Q_OK) {
         policy_failed(node->control);
     }

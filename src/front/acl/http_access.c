@@ -308,11 +308,17 @@ bool http_access_has_prefix(struct http_session *http, const char *command)
 void http_access_revoke(struct http_session *http)
 {
     struct http_task *task = http->task;
-    if (http->dialect == &http_native && task != NULL && !task->outlasts_revocation &&
-        is_reading(http)) {
+    if (!http->is_waiting || http->change != NULL || http->cut != NULL ||
+        http->session->login.change != NULL || (task != NULL && task->outlasts_revocation)) {
+        return;
+    }
+    if (task != NULL) {
         http_task_ended(http);
         task->abandon(task);
-        http->is_closing = true;
-        session_wake(http->session);
+    } else {
+        router_cancel(http->session->front->node->router, &http->node_request);
+        http->is_waiting = false;
     }
+    http->is_closing = true;
+    session_wake(http->session);
 }

@@ -2,8 +2,10 @@
 
 #include "base/err.h"
 #include "base/inline.h"
+#include "db/transaction.h"
 #include "front/acl/directory.h"
 #include "front/acl/resp_permission.h"
+#include "front/acl/selectors.h"
 #include "front/resp/dispatch.h"
 #include "front/resp/handlers.h"
 #include "front/resp/observe.h"
@@ -198,6 +200,56 @@ void resp_access_limit_input(struct resp_session *resp)
     }
 }
 
+struct key_check {
+    const struct user *user;
+    const struct command *command;
+};
+
+static bool allows_key(void *context, struct bytes key)
+{
+    const struct key_check *check = context;
+    const bool writes = (check->command->flags & COMMAND_WRITE) != 0;
+    return selectors_allow_key(check->user, check->command->name, key,
+                               writes ? KEY_ACCESS_BOTH : KEY_ACCESS_READ);
+}
+
+/* Whether the user certainly may run the command in flight. That is known only of a single command
+ * that names all its keys, and that the node has not split up. */
+static bool is_still_allowed(const struct slot *slot, const struct user *user)
+{
+    const struct command *command = slot->command;
+    const struct node_request *request = &slot->node_request;
+    const bool has_arguments =
+        request->payload != NULL || request->request.args == request->inline_args;
+    if (user == NULL || slot->task != NULL || !has_arguments ||
+        !key_spec_has_keys(&command->keys) || command->op != request->request.op ||
+        strcmp(command->group, "scripting") == 0 || command->id == CMD_SORT ||
+        command->id == CMD_SORT_RO || request_crosses_keyspaces(request)) {
+        return false;
+    }
+    const struct node_context *ctx = slot->resp->session->front->node->ctx;
+    struct key_check check = {user, command};
+    return user_has_keyspace(user, node_keyspace(ctx, request->request.keyspace)) &&
+           request_all_keys(&request->request, NULL, 0, allows_key, &check);
+}
+
+/* Commands in flight may have arrived after the change was answered, if this node has learnt of it
+ * late. Their outcome is unknown, so the connection ends with them. */
+static void cancel_forbidden(struct resp_session *resp,
+                             const struct slot *unblocked,
+                             bool is_logged_out)
+{
+    const struct user *user = is_logged_out ? NULL : session_user(resp->session);
+    for (size_t i = 0; i < resp->slot_count && resp->session->login.change == NULL; i++) {
+        const struct slot *slot = slot_at(resp, i);
+        if (!slot->is_done && slot != unblocked && !is_still_allowed(slot, user)) {
+            reply_queue_abort(resp);
+            dispatch_cancel_all(resp);
+            return;
+        }
+    }
+}
+
 void resp_access_revoke(struct resp_session *resp, bool is_logged_out)
 {
     const bool was_subscribed = subscriptions_are_there(resp) || monitor_is_on(resp);
@@ -206,8 +258,8 @@ void resp_access_revoke(struct resp_session *resp, bool is_logged_out)
     /* The client may no longer hear of changes to keys that it has cached. */
     tracking_flush_client(resp);
     resp->transaction.is_aborted |= resp->transaction.queued_count > 0;
-    (void)resp_blocking_refuse(resp, "NOPERM",
-                               "this user has lost permissions while the command was waiting");
+    const bool was_blocked = resp_blocking_refuse(
+        resp, "NOPERM", "this user has lost permissions while the command was waiting");
     for (size_t i = 0; i < resp->slot_capacity; i++) {
         struct resp_task *task = resp->slots[i] != NULL ? resp->slots[i]->task : NULL;
         if (task != NULL && task->watches_keys) {
@@ -216,6 +268,7 @@ void resp_access_revoke(struct resp_session *resp, bool is_logged_out)
             task->abandon(task);
         }
     }
+    cancel_forbidden(resp, was_blocked ? resp->blocking.slot : NULL, is_logged_out);
     if (was_subscribed) {
         resp_drop(resp, DROP_PERMISSIONS, "its user has lost permissions");
     } else if (is_logged_out) {

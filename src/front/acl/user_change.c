@@ -13,13 +13,15 @@
 #define HASHES_MAX ((size_t)2 * USER_PASSWORDS_MAX)
 /* Limit on retries after another change came first. */
 #define TRIES_MAX 64
+/* How long a change of an existing user waits for a node that leads no Raft shard. */
+#define SILENT_WAIT_MS 1000
 
 enum stage {
     STAGE_DECIDING,
     STAGE_HASHING,
     STAGE_PROPOSED,
     STAGE_STALE,    /* The proposal was stale; waits for the newer users. */
-    STAGE_COMMITTED /* Waits for the map that has the change. */
+    STAGE_COMMITTED /* Waits until the nodes have the change. */
 };
 
 struct user_change {
@@ -53,7 +55,9 @@ struct user_change {
     bool was_proposed;
     uint64_t made_for;
     unsigned stale_count;
-    uint64_t until_ms; /* Deadline of the wait for a map. */
+    uint64_t until_ms;    /* Deadline of the wait for a map. */
+    bool may_revoke;      /* An existing user is changed or deleted. */
+    uint64_t asked_at_ms; /* When the other nodes were last asked for their maps' versions. */
 };
 
 static void decide_change(struct user_change *change);
@@ -163,6 +167,8 @@ static void propose(struct user_change *change, const struct cluster_user *recor
                                                                     : CLUSTER_COMMAND_SET_USER,
                                             .made_for = change->directory->version,
                                             .user = *record};
+    change->may_revoke =
+        change->deletes || directory_find(change->directory, bytes_of_text(record->name)) != NULL;
     change->was_proposed = true;
     change->made_for = command.made_for;
     change->stage = STAGE_PROPOSED;
@@ -343,13 +349,36 @@ static void advance_committed(struct user_change *change)
     }
 }
 
+/* Returns a node that could still serve requests with the old rights, or NODE_NONE. */
+static node_id find_outdated_node(struct user_change *change)
+{
+    if (!change->may_revoke || change->next_name + 1 < (change->deletes ? change->word_count : 0)) {
+        return NODE_NONE;
+    }
+    struct control *control = change->directory->front->node->control;
+    const uint64_t now_ms = directory_now_ms(change->directory);
+    const node_id any = node_ask_outdated(control, change->proposal.version, &change->asked_at_ms);
+    return any == NODE_NONE || now_ms + MAP_CHANGE_MS_MAX < change->until_ms + SILENT_WAIT_MS
+               ? any
+               : node_outdated_leader(control, change->proposal.version);
+}
+
 static void advance_change(struct user_change *change)
 {
     const struct directory *directory = change->directory;
     const struct cluster_map *map = node_map(directory->front->node->ctx);
     const bool is_late = directory_now_ms(directory) >= change->until_ms;
     if (change->stage == STAGE_COMMITTED) {
-        if (is_late || (map != NULL && map->version >= change->proposal.version)) {
+        const node_id outdated = find_outdated_node(change);
+        if (outdated != NODE_NONE && is_late) {
+            char text[CLUSTER_ANSWER_TEXT_MAX];
+            (void)snprintf(text, sizeof text,
+                           "the change is stored, but node %u has not confirmed it, and may still "
+                           "serve its shards with the old rights",
+                           outdated);
+            end_change(change, Q_EUNKNOWN, text);
+        } else if (outdated == NODE_NONE &&
+                   (is_late || (map != NULL && map->version >= change->proposal.version))) {
             advance_committed(change);
         }
     } else if (is_late || change->stale_count == TRIES_MAX) {

@@ -174,6 +174,10 @@ void dispatch_cancel_all(struct resp_session *resp)
             end_request(slot);
             router_cancel(resp->session->front->node->router, &slot->node_request);
         }
+        slot->write_size = 0;
+        slot->task = NULL;
+        slot->is_done = true;
+        buf_clear(&slot->text);
     }
     fair_share_leave(share, &resp->place, session_wake_waiter);
     fair_share_call(share, session_wake_waiter);

@@ -25,7 +25,7 @@ bool dispatch_command(struct resp_session *resp, struct dispatch_batch *batch);
 void dispatch_refuse_input(struct resp_session *resp, struct bytes printed);
 /* Call when the session has served all that it can. Lets a waiting connection go next. */
 void dispatch_end_input(struct resp_session *resp);
-/* Cancels what is in flight, before the session is freed. */
+/* Cancels what is in flight, and discards the replies that wait. The session must be closing. */
 void dispatch_cancel_all(struct resp_session *resp);
 
 /* What a command of another protocol has beyond its call. */

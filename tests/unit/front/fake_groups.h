@@ -148,6 +148,21 @@ bool node_may_answer(const struct control *control, node_id id)
            (id <= node->status.peer_count && id > 0 && node->status.peers[id - 1].connected);
 }
 
+/* The fake's peers always have its map. */
+node_id node_ask_outdated(struct control *control, uint64_t version, uint64_t *asked_at_ms)
+{
+    (void)control;
+    *asked_at_ms = version;
+    return NODE_NONE;
+}
+
+node_id node_outdated_leader(const struct control *control, uint64_t version)
+{
+    (void)control;
+    (void)version;
+    return NODE_NONE;
+}
+
 bool node_sees_majority(const struct control *control)
 {
     const struct fake_node *node = fake_of(control);

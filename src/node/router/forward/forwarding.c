@@ -115,6 +115,22 @@ void forwarding_deinit(struct router *router)
     heap_free(router->forwarding);
 }
 
+void forwarding_end_turn(struct router *router)
+{
+    router->forwarding->users_changed = router->ctx->view.map->users_changed;
+}
+
+/* Whether the request may have been allowed by the users of that map version, and must not reach
+ * its shard's leader now that they have changed. */
+static bool has_outdated_users(const struct router *router,
+                               group_id group,
+                               const struct request *request,
+                               uint64_t map_version)
+{
+    return map_version < router->ctx->view.map->users_changed && group != CLUSTER_GROUP_ROOT &&
+           !op_has(request->op, COMMAND_OF_REPLICA) && !group_is_leaderless(router->groups, group);
+}
+
 /* ---- the asking side ---- */
 
 bool route_knows_leader(const struct route *route)
@@ -210,7 +226,9 @@ Q_NOINLINE bool forward_send(struct router *router, struct node_request *request
     struct peer *peer = links_peer(router->links, to);
     node_id via = NODE_NONE;
     if (peer == NULL || !find_path(router, request, peer, &via) ||
-        request->deadline_ms <= router->ctx->now_ms || !groups_any_is_active(router->groups)) {
+        request->deadline_ms <= router->ctx->now_ms || !groups_any_is_active(router->groups) ||
+        has_outdated_users(router, request->group, &request->request,
+                           router->forwarding->users_changed)) {
         return false;
     }
     const bool is_ordered = request->pipeline != NULL && request->only_to == NODE_NONE &&
@@ -735,6 +753,7 @@ struct node_request *forward_receive(struct router *router,
         (restore_guard_is_needed(router) &&
          restore_guard_outdates(router, group, header->map_version)) ||
         request_decode(body, &remote->base.request, router->ctx->args) != Q_OK ||
+        has_outdated_users(router, group, &remote->base.request, header->map_version) ||
         (remote->is_ordered && must_wait_at_origin(router, remote, body.size))) {
         answer_without_request(router, remote, body);
         heap_free(remote);

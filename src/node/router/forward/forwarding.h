@@ -10,6 +10,7 @@ struct forwarding {
     struct list deferred_reads; /* See large_replies.h. */
     struct list inquiries;      /* Shards with writes in doubt (outcome_lookup.h). */
     uint64_t check_at_ms;       /* When forward_check_tick is due; 0 = never. */
+    uint64_t users_changed;     /* That of the map at the end of the node's last turn. */
 };
 
 /* abandon.c */
@@ -30,6 +31,9 @@ void forward_leader_changed(struct router *router, struct route *route, node_id 
 /* forwarding.c */
 void forwarding_init(struct router *router);
 void forwarding_deinit(struct router *router);
+/* After a change of users, nothing is forwarded to a Raft shard until this is called. The front
+ * end's turn follows, and cancels the requests that have lost their rights. */
+void forwarding_end_turn(struct router *router);
 /* Moves an unlisted request to FORWARDED. Returns false if it cannot be sent now. */
 bool forward_send(struct router *router, struct node_request *request, node_id to);
 /* Returns the forwarded request if the caller must start it, which cannot wait; otherwise NULL. */
