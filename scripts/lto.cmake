@@ -60,6 +60,8 @@ if(QUORATE_LTO AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_BUILD_TYPE STREQ
     core/raft/progress.c core/raft/transfer.c
     net/listener/connection.c net/listener/connection_output.c net/listener/read_ahead.c net/loop.c
     net/peer/peer_link.c
+    net/peer/peer_carrier.c
+    net/peer/greeting.c
     node/background/bulk_scan.c node/control/membership/epoch_fence.c
     node/control/membership/policy.c node/dispatch.c node/links/peer_message.c node/links/send.c
     node/memory_turn.c node/groups/follower_lag.c node/raft/log/append_batching.c

@@ -90,7 +90,7 @@ LIBRARIES = {
     r"editline/.*": r"src/cli/shell/line\.c$",
     r"curl/.*": r"src/cli/connect/curl_library\.h$",
     r"openssl/.*": r"src/(tls/|cli/cert/|cli/backup/store/s3_|server/threads/password_worker\.c$"
-                   r"|base/os/binary_text\.c$)",
+                   r"|base/os/binary_text\.c$|net/peer/secret\.c$)",
     r"sodium\.h": r"src/(cli/backup/store/|base/os/binary_text\.c$)",
     r"expat\.h": r"src/cli/backup/store/s3_xml\.c$",
     r"jemalloc/.*": r"src/server/memory/allocator\.c$",

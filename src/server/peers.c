@@ -66,14 +66,17 @@ static void data_arrived(void *context, const struct frame *header, bool is_in_l
 
 static void receive_local(void *context, const struct frame *frame)
 {
-    if (frame_is_for(frame, self(context))) {
+    const struct server *server = context;
+    if ((frame->flags & FRAME_GREETING) != 0) {
+        gate_receive_local(server->gate, frame);
+    } else if (frame_is_for(frame, self(context))) {
         receive(context, frame);
     }
 }
 
 /* ---- keeping the links in step with the node's list of peers ---- */
 
-static struct server_link *find_link(const struct server *server, node_id id)
+struct server_link *server_find_link(const struct server *server, node_id id)
 {
     const size_t at = LOWER_BOUND(i, server->link_count, server->links[i].id < id);
     return at < server->link_count && server->links[at].id == id ? &server->links[at] : NULL;
@@ -81,7 +84,7 @@ static struct server_link *find_link(const struct server *server, node_id id)
 
 static struct peer_link *link_to_sender(void *context, const struct frame *frame)
 {
-    const struct server_link *link = find_link(context, frame->from);
+    const struct server_link *link = server_find_link(context, frame->from);
     if (link == NULL || frame->cluster_id != cluster_id(context)) {
         return NULL;
     }
@@ -98,7 +101,7 @@ static bool shares(void *context)
 static void changed(void *context, node_id peer, bool connected)
 {
     struct server *server = context;
-    struct server_link *link = find_link(server, peer);
+    struct server_link *link = server_find_link(server, peer);
     if (!connected && link != NULL && link->link != NULL) {
         control_link_follow_break(&link->control, link->link);
     }
@@ -107,13 +110,13 @@ static void changed(void *context, node_id peer, bool connected)
 
 struct peer_link *server_link_to(const struct server *server, node_id id)
 {
-    const struct server_link *link = find_link(server, id);
+    const struct server_link *link = server_find_link(server, id);
     return link != NULL ? link->link : NULL;
 }
 
 static struct buf *begin_message(struct server *server, node_id to, enum channel channel)
 {
-    struct server_link *link = find_link(server, to);
+    struct server_link *link = server_find_link(server, to);
     if (link != NULL && link->is_local) {
         return endpoint_begin(server->endpoint, link->cell);
     }
@@ -139,7 +142,7 @@ struct buf *server_peer_begin_control(void *context, node_id to)
 void server_peer_end(void *context, node_id to)
 {
     struct server *server = context;
-    const struct server_link *link = find_link(server, to);
+    const struct server_link *link = server_find_link(server, to);
     Q_CHECK(link != NULL);
     if (!link->is_local) {
         peer_link_end(link->sending);
@@ -202,6 +205,7 @@ static struct peer_link *dial(struct server *server, const struct node_link *wan
         .peer = wanted->id,
         .queue_size_max = server->config.memory.peer_queue,
         .tls = certificates_for_peers(&server->certificates),
+        .guard = gate_guard(server->gate),
         .context = server,
         .self = self,
         .cluster_id = cluster_id,
@@ -240,7 +244,7 @@ static void make_link(struct server *server,
                       const struct node_link *wanted,
                       struct server_link *out)
 {
-    struct server_link *old = find_link(server, wanted->id);
+    struct server_link *old = server_find_link(server, wanted->id);
     out->is_cut = is_cut(server, wanted);
     if (old != NULL && old->is_cut == out->is_cut && strcmp(old->address, wanted->address) == 0) {
         *out = *old;
@@ -263,7 +267,7 @@ static void notify_connected(struct server *server)
     for (size_t i = 0; i < node_link_count(server->node->links); i++) {
         struct node_link wanted;
         node_link_at(server->node->links, i, &wanted);
-        const struct server_link *link = find_link(server, wanted.id);
+        const struct server_link *link = server_find_link(server, wanted.id);
         if (!wanted.connected && link != NULL && is_connected(link)) {
             node_peer_changed(server->node, wanted.id, true);
         }
@@ -319,10 +323,15 @@ void server_open_endpoint(struct server *server)
 
 int server_open_peers(struct server *server, char *error, size_t error_size)
 {
+    int result = gate_new(server, &server->gate, error, error_size);
+    if (result != Q_OK) {
+        return result;
+    }
     const struct peer_input_options input_options = {
         .address = server->config.peer,
         .awaits_address = server->config.profile != NULL,
         .tls = certificates_for_peers(&server->certificates),
+        .guard = gate_guard(server->gate),
         .context = server,
         .self = self,
         .cluster_id = cluster_id,
@@ -331,8 +340,7 @@ int server_open_peers(struct server *server, char *error, size_t error_size)
         .link_to_sender = link_to_sender,
         .accepted = accepted,
     };
-    const int result =
-        peer_input_new(server->loop, &input_options, &server->peer_input, error, error_size);
+    result = peer_input_new(server->loop, &input_options, &server->peer_input, error, error_size);
     if (result == Q_OK) {
         server_follow_peers(server);
     }

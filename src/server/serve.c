@@ -205,8 +205,8 @@ static void warn_of_profile(const struct config *config)
     }
     if (config->admin_password[0] != '\0') {
         (void)fprintf(stderr,
-                      "quorate serve: warning: profile %s has no TLS: whoever reaches the peer "
-                      "port %s:%u can read and change everything\n",
+                      "quorate serve: warning: profile %s has no TLS: whoever can intercept the "
+                      "traffic of the peer port %s:%u can read and change everything\n",
                       config->profile, config->peer.host, (unsigned)config->peer.port);
         return;
     }

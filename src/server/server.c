@@ -179,6 +179,9 @@ static void run_turn(void *context)
     pace_store(server);
     histogram_add(&server->metrics.turns, clock_monotonic_us() - began_us);
     server_follow_peers(server);
+    if (server->peer_input != NULL) {
+        gate_turn(server->gate, began_us / 1000);
+    }
     const char *reason = NULL;
     const int health = node_health(server->node->ctx, &reason);
     if (health == Q_EGONE && server->place.cell > 0) {
@@ -591,6 +594,7 @@ void server_free(struct server *server)
     front_history_free(server->metrics.history);
     lab_board_close(server->lab);
     peer_input_free(server->peer_input);
+    gate_free(server->gate);
     certificates_close(&server->certificates);
     if (server->has_directory) {
         data_directory_close(&server->directory);

@@ -15,6 +15,7 @@
 #include "server/dev/lab_board.h"
 #include "server/directory/data_directory.h"
 #include "server/directory/storage_watch.h"
+#include "server/gate/gate.h"
 #include "server/memory/memory_host.h"
 #include "server/memory/recent_misses.h"
 #include "server/memory/row_limit.h"
@@ -101,6 +102,7 @@ struct server {
     struct history_recorder history_recorder;
     struct client_listener resp[RESP_LISTENERS_MAX]; /* Indexed like config.listeners. */
     struct client_listener http[HTTP_LISTENERS_MAX]; /* Indexed like config.http. */
+    struct gate *gate;                               /* Owned. */
     struct peer_input *peer_input;
     struct server_link *links; /* Owned; sorted by id. */
     size_t link_count;
@@ -165,7 +167,8 @@ struct client_traffic server_client_traffic(void *context);
 void server_open_endpoint(struct server *server);
 int server_open_peers(struct server *server, char *error, size_t error_size);
 void server_close_peers(struct server *server);
-/* NULL when there is no link to that node. */
+/* Both return NULL when there is no link to that node. */
+struct server_link *server_find_link(const struct server *server, node_id id);
 struct peer_link *server_link_to(const struct server *server, node_id id);
 /* Call once per turn: keeps a link to each peer that the node knows, at its current address. */
 void server_follow_peers(struct server *server);

@@ -36,6 +36,8 @@
 #define FRAME_IDENTIFY 0x02U
 /* A flag: the sender shares connections, and `number` may be set (wire/duplex.h). */
 #define FRAME_SHARES 0x04U
+/* A flag: the frame is part of a greeting (net/peer/greeting.h). */
+#define FRAME_GREETING 0x08U
 
 struct frame {
     uint8_t flags; /* `flags` and `number` are used only by the transport. */

@@ -1,8 +1,8 @@
 #!/usr/bin/python3
-"""Every client port of a plain node and of each profile, against a foreign web page, an anonymous
-client and a limited user. Profiles, ports, commands and native routes are taken from the program,
-and a dialect's routes from its OpenAPI file, so that new ones are covered."""
-# takes: 60 s
+"""Every port of a plain node and of each profile, against a foreign web page, an anonymous client,
+a limited user and an uninvited node. Profiles, ports, commands and native routes are taken from the
+program, and a dialect's routes from its OpenAPI file, so that new ones are covered."""
+# takes: 90 s
 import base64
 import contextlib
 import json
@@ -22,7 +22,7 @@ from harness import (QUORATE, Error, Resp, Serve, case, contains, equal, expect,
                      free_base_port, http_get, main, new_directory, raw_exchange, run, wait_until)
 from helpers.tls_harness import Authority, context  # noqa: E402
 from openapi import Api  # noqa: E402
-from replicas_manager import TOKEN, Manager  # noqa: E402
+from replicas_manager import NODE_PORTS_AWAY, TOKEN, Manager  # noqa: E402
 
 WAIT_S = 60
 FOREIGN = "other-site.example"
@@ -111,13 +111,15 @@ class Node(Serve):
         for node in self.all_nodes():
             self.begin(node)
         self.wait_ready()
-        peer = self.peer(1) if self.profile in ("none", "raft-keys") else self.own(1) + 10000
         self.ports = {port: protocol_of(port)
-                      for port in listening_ports(self.processes[1].pid) - {peer}}
+                      for port in listening_ports(self.processes[1].pid) - {self.peer_port()}}
         expect(len(self.ports) >= (3 if self.profile == "none" else 4), self.ports)
         with Resp(self.resp(1), WAIT_S) as client:
             self.commands = [name.decode().split("|") for name in client.ok("COMMAND", "LIST")]
         return self
+
+    def peer_port(self):
+        return self.peer(1) if self.profile in ("none", "raft-keys") else self.own(1) + 10000
 
     def speaking(self, protocol):
         return [port for port, spoken in self.ports.items() if spoken == protocol]
@@ -222,6 +224,16 @@ def expect_closed(node):
         equal(ask(node.http(1), "GET", path, {"Host": FOREIGN})[0], 200, path)
 
 
+@contextlib.contextmanager
+def uninvited_node(peer_port):
+    """A node without a password asks to join meanwhile, and gets nothing."""
+    with Serve(1, options=["--skip-auth"]) as stranger:
+        process = stranger.start(1, cluster=None, join=f"127.0.0.1:{peer_port}")
+        yield
+        wait_until(lambda: "event=peer_not_admitted" in process.stderr(), WAIT_S, "it is refused")
+        equal({"map", "secret"} & set(os.listdir(stranger.data_directory(1))), set())
+
+
 def check_profile(profile):
     documents.clear()
     with Node(profile) as node:
@@ -238,7 +250,8 @@ def check_profile(profile):
         node.acl("SETUSER", "admin", "on", ">secret", "~*", "+@all", user="default")
         for rules in (["off"], ["on", ">other"]):
             node.acl("SETUSER", "default", *rules)
-            expect_closed(node)
+            with uninvited_node(node.peer_port()):
+                expect_closed(node)
 
         # `default` is changed but open, and the only administrator.
         node.acl("SETUSER", "default", "nopass", "-flushall")
@@ -246,10 +259,11 @@ def check_profile(profile):
         node.processes[1].stop()
         node.begin(1, admin_password_file=password_file)
         node.wait_ready([1])
-        node.acl("WHOAMI")
-        expect_closed(node)
-        node.acl("SETUSER", "default", "on", "nopass", "~*", "+@all")
-        expect_closed(node)
+        with uninvited_node(node.peer_port()):
+            node.acl("WHOAMI")
+            expect_closed(node)
+            node.acl("SETUSER", "default", "on", "nopass", "~*", "+@all")
+            expect_closed(node)
 
 
 def profiles():
@@ -260,7 +274,7 @@ def profiles():
 
 
 for name in profiles():
-    case(f"profile {name}: no port serves a foreign page or, once closed, an anonymous client")(
+    case(f"profile {name}: no port serves a foreign page or, once closed, a stranger")(
         lambda name=name: check_profile(name))
 
 
@@ -315,6 +329,8 @@ def manager():
     expect_no_pages(manager.port, routes, {"Authorization": "Bearer guess"})
     equal(manager.ask("GET", "/nodes", None, {"Host": FOREIGN, "Authorization": "Bearer own"})[0],
           200)
+    with uninvited_node(manager.port + NODE_PORTS_AWAY + 2):
+        pass
     manager.end()
 
 

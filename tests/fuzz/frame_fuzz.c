@@ -1,7 +1,9 @@
 /* libFuzzer target: peer framing. No input may be read past its end, every accepted frame must
- * seal back to the same bytes, and a frame sealed here must parse. */
+ * seal back to the same bytes, and a frame sealed here must parse. No greeting from the input may
+ * prove a secret. */
 #include "base/check.h"
 #include "base/err.h"
+#include "net/peer/greeting.h"
 #include "wire/frame.h"
 
 #include <stdlib.h>
@@ -29,6 +31,27 @@ static void check_round_trip(struct bytes body)
     free(memory);
 }
 
+static void check_greeting(struct bytes body)
+{
+    const struct secret secret = {{1}};
+    const struct frame frame = {.body = body};
+    struct greeting_message message;
+    if (!greeting_read(body, &message)) {
+        return;
+    }
+    struct greeting greeting = {.is_waiting = true, .has_keys = true, .peer_key = {{9}}};
+    struct buf out = {0};
+    uint8_t plain[sizeof secret.bytes];
+    if (message.kind == GREETING_CHALLENGE) {
+        greeting_respond(&greeting, &frame, &(struct greeting_sender){.secret = &secret}, &out);
+    } else if (message.kind == GREETING_RESPONSE) {
+        Q_CHECK(!greeting_prove(&greeting, &frame, &secret, &out));
+    }
+    Q_CHECK(!greeting_verify(&greeting, &message, &secret));
+    Q_CHECK(!greeting_open(&greeting, &message, &secret, plain, sizeof plain));
+    buf_deinit(&out);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct bytes in = bytes_of(data, size);
@@ -40,5 +63,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         in = bytes_of(in.data + consumed, in.size - consumed);
     }
     check_round_trip(bytes_of(data, size));
+    check_greeting(bytes_of(data, size));
     return 0;
 }

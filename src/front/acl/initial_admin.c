@@ -150,3 +150,8 @@ const struct user *initial_admin_user(const struct initial_admin *initial)
 {
     return &initial->admin;
 }
+
+struct bytes initial_admin_password(const struct initial_admin *initial)
+{
+    return initial->job.password;
+}

@@ -37,5 +37,7 @@ void initial_admin_turn(struct initial_admin *initial, const struct cluster_map 
 /* Returns the provisional `admin`, who can read the node's status until the map has users. Valid as
  * long as `initial`. */
 const struct user *initial_admin_user(const struct initial_admin *initial);
+/* Valid as long as `initial`. */
+struct bytes initial_admin_password(const struct initial_admin *initial);
 
 #endif

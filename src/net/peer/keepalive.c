@@ -1,11 +1,13 @@
 #include "net/peer/keepalive.h"
 
 #include "base/check.h"
+#include "base/err.h"
 #include "base/limits.h"
 #include "base/os/clock.h"
 #include "base/os/cpu_clock.h"
 #include "base/os/heap.h"
 #include "base/os/thread.h"
+#include "net/peer/greeting.h"
 #include "tls/stream.h"
 
 #include <errno.h>
@@ -19,12 +21,14 @@
 
 /* How long to wait for a connection that is being made. A slower one is used in the next round. */
 #define CONNECT_WAIT_MS 5
-/* How many such waits the TLS handshakes get in one round. */
+/* How many such waits the handshakes get in one round. */
 #define HANDSHAKE_ROUNDS 4
 /* While the loop is running normally, how often the thread checks for new targets, and how often it
  * redials. */
 #define REFRESH_MS 500
 #define REDIAL_MS  5000
+/* The least that tls_stream_read takes. */
+#define READ_SIZE ((size_t)64 * 1024)
 
 struct keepalive {
     pthread_t thread;
@@ -46,8 +50,10 @@ struct line {
     struct keepalive_target target;
     struct tls_stream *stream; /* Owned; NULL = plain, or closed. */
     uint64_t redial_at_ms;
-    int fd; /* Negative = closed. */
-    bool is_shaking_hands;
+    int fd;                /* Negative = closed. */
+    bool is_shaking_hands; /* For TLS, or in a greeting. */
+    struct greeting greeting;
+    struct buf in; /* Owned. What the peer has sent in the greeting. */
 };
 
 struct lines {
@@ -71,6 +77,8 @@ static void hang_up(struct line *line)
     line->stream = NULL;
     line->fd = -1;
     line->is_shaking_hands = false;
+    line->greeting = (struct greeting){0};
+    buf_deinit(&line->in);
 }
 
 static void dial_line(struct line *line, struct tls_context *tls)
@@ -91,8 +99,8 @@ static void dial_line(struct line *line, struct tls_context *tls)
     if (line->target.tls_host[0] != '\0') {
         line->stream = tls_stream_new_socket(tls, TLS_DIAL_NODE, line->target.tls_host, line->fd);
         Q_CHECK(line->stream != NULL); /* Out of memory, as in heap_alloc. */
-        line->is_shaking_hands = true;
     }
+    line->is_shaking_hands = line->stream != NULL || line->target.has_secret;
 }
 
 /* Discards what the peer has sent. Returns false if the connection has ended. */
@@ -111,7 +119,8 @@ static struct line take_line(struct lines *old, const struct keepalive_target *t
     for (size_t i = 0; i < old->count; i++) {
         const struct keepalive_target *known = &old->items[i].target;
         if (bytes_equal(bytes_of(&known->address, sizeof known->address), address) &&
-            strcmp(known->tls_host, target->tls_host) == 0) {
+            strcmp(known->tls_host, target->tls_host) == 0 &&
+            known->has_secret == target->has_secret) {
             line = old->items[i];
             old->items[i] = old->items[--old->count];
             break;
@@ -161,15 +170,80 @@ static void refresh_lines(struct keepalive *keepalive, struct lines *lines, bool
     tls_context_release(tls);
 }
 
-/* Continues each TLS handshake. Returns true if one of them can continue immediately. */
+/* TLS_WANTS_WRITE: nothing was sent. A frame that is sent in part fails. */
+static enum tls_step write_line(const struct line *line, struct bytes frame)
+{
+    const ssize_t sent = line->stream != NULL
+                             ? tls_stream_write(line->stream, frame)
+                             : send(line->fd, frame.data, frame.size, MSG_NOSIGNAL);
+    if (sent < 0 && line->stream == NULL && errno == EAGAIN) {
+        return TLS_WANTS_WRITE;
+    }
+    return sent == (ssize_t)frame.size ? TLS_DONE : TLS_FAILED;
+}
+
+/* Reads the peer's RESPONSE, and appends the PROOF to `out` if it returns TLS_DONE. */
+static enum tls_step read_response(struct line *line, struct buf *out)
+{
+    uint8_t *room = buf_reserve(&line->in, READ_SIZE);
+    const ssize_t size = line->stream != NULL ? tls_stream_read(line->stream, room, READ_SIZE)
+                                              : recv(line->fd, room, READ_SIZE, 0);
+    buf_added(&line->in, size > 0 ? (size_t)size : 0);
+    struct frame frame;
+    size_t frame_size = 0;
+    const int result = frame_parse(buf_bytes(&line->in), &frame, &frame_size);
+    if (result == Q_EAGAIN && buf_size(&line->in) < GREETING_SIZE_MAX) {
+        const bool has_ended = line->stream != NULL ? tls_stream_has_ended(line->stream)
+                                                    : size == 0 || (size < 0 && errno != EAGAIN);
+        return has_ended ? TLS_FAILED : TLS_WANTS_READ;
+    }
+    struct greeting_message message;
+    return result == Q_OK && greeting_read(frame.body, &message) &&
+                   message.kind == GREETING_RESPONSE &&
+                   greeting_prove(&line->greeting, &frame, &line->target.secret, out)
+               ? TLS_DONE
+               : TLS_FAILED;
+}
+
+static enum tls_step greet_line(struct line *line)
+{
+    struct buf out = {0};
+    enum tls_step step = TLS_FAILED;
+    if (line->greeting.is_waiting) {
+        step = read_response(line, &out);
+        if (step == TLS_DONE && write_line(line, buf_bytes(&out)) != TLS_DONE) {
+            step = TLS_FAILED;
+        }
+        if (step == TLS_DONE) {
+            buf_deinit(&line->in);
+        }
+    } else {
+        struct greeting_sender sender = {0};
+        Q_CHECK(frame_peek(bytes_of(line->target.frame, line->target.frame_size), &sender.header));
+        greeting_challenge(&line->greeting, &sender, &out);
+        step = write_line(line, buf_bytes(&out));
+        line->greeting.is_waiting = step == TLS_DONE;
+        step = step == TLS_DONE ? TLS_WANTS_READ : step;
+    }
+    buf_deinit(&out);
+    return step;
+}
+
+static enum tls_step shake_hand(struct line *line)
+{
+    const bool needs_tls = line->stream != NULL && !line->greeting.is_waiting;
+    const enum tls_step step = needs_tls ? tls_stream_handshake(line->stream) : TLS_DONE;
+    return step == TLS_DONE && line->target.has_secret ? greet_line(line) : step;
+}
+
+/* Continues each handshake. Returns true if one of them can continue immediately. */
 static bool shake_hands(struct lines *lines)
 {
     struct pollfd waiting[CLUSTER_NODES_MAX];
     size_t count = 0;
     for (size_t i = 0; i < lines->count; i++) {
         struct line *line = &lines->items[i];
-        const enum tls_step step =
-            line->is_shaking_hands ? tls_stream_handshake(line->stream) : TLS_DONE;
+        const enum tls_step step = line->is_shaking_hands ? shake_hand(line) : TLS_DONE;
         line->is_shaking_hands = step != TLS_DONE;
         if (step == TLS_FAILED) {
             hang_up(line);
@@ -185,12 +259,7 @@ static bool shake_hands(struct lines *lines)
 static bool send_frame(const struct line *line)
 {
     const struct bytes frame = bytes_of(line->target.frame, line->target.frame_size);
-    if (line->stream != NULL) {
-        return line->is_shaking_hands ||
-               tls_stream_write(line->stream, frame) == (ssize_t)frame.size;
-    }
-    const ssize_t sent = send(line->fd, frame.data, frame.size, MSG_NOSIGNAL);
-    return sent == (ssize_t)frame.size || (sent < 0 && errno == EAGAIN);
+    return line->is_shaking_hands || write_line(line, frame) != TLS_FAILED;
 }
 
 static void send_frames(struct lines *lines)

@@ -11,6 +11,7 @@
 
 #include "base/bytes.h"
 #include "net/address.h"
+#include "net/peer/secret.h"
 #include "tls/context.h"
 
 #include <sys/socket.h>
@@ -31,6 +32,8 @@ struct keepalive_target {
     /* Connect in advance, because the handshakes with a distant peer can outlast an election
      * timeout. */
     bool is_standby;
+    bool has_secret; /* A connection first proves `secret` (greeting.h). */
+    struct secret secret;
     size_t frame_size;
     uint8_t frame[KEEPALIVE_FRAME_MAX];
 };

@@ -20,6 +20,11 @@
 
 /* Refusals are logged at most this often, because a refused peer keeps redialling. */
 #define LOG_EVERY_MS 5000
+/* A sender that is not trusted is asked to greet at most this often. */
+#define ASK_EVERY_MS 400
+/* The most unread input, and unsent output, of a connection that lacks a proof. The largest public
+ * message is a HELLO. */
+#define STRANGER_SIZE_MAX ((size_t)256 * 1024)
 
 struct peer_input {
     struct listener *listener;
@@ -34,6 +39,7 @@ struct peer_input {
 struct source {
     struct peer_input *input;
     struct peer_carrier carrier;
+    struct greeting greeting;
     struct list link;
     struct buf in;       /* Owned. */
     uint64_t cluster_id; /* This and `from` come from the last frame. */
@@ -62,16 +68,34 @@ static uint8_t *reserve(void *session, size_t size)
     return frame_input_reserve(&source->in, size);
 }
 
-static void drop_source(struct source *source, uint64_t *counter, const char *reason)
+static void log_refusal(const struct source *source, const char *reason)
 {
-    source->is_bad = true;
-    (*counter)++;
     const uint64_t now_ms = clock_monotonic_ms();
     if (now_ms < source->input->log_at_ms) {
         return;
     }
     source->input->log_at_ms = now_ms + LOG_EVERY_MS;
     log_event(LOG_WARN, "peer_frame_refused", "from=%s reason=\"%s\"", source->address, reason);
+}
+
+static void drop_source(struct source *source, uint64_t *counter, const char *reason)
+{
+    source->is_bad = true;
+    (*counter)++;
+    log_refusal(source, reason);
+}
+
+static bool lacks_proof(void *session)
+{
+    const struct source *source = session;
+    return greeting_is_lacking(&source->greeting, source->input->options.guard);
+}
+
+static void ask_to_greet(struct source *source)
+{
+    source->greeting.ask_at_ms = clock_monotonic_ms() + ASK_EVERY_MS;
+    greeting_ask(&source->carrier.out);
+    connection_wake(source->carrier.connection);
 }
 
 /* Returns false if the frame is refused, which ends the connection. */
@@ -125,13 +149,47 @@ static void send_identity(struct source *source)
     }
 }
 
+static void take_from_stranger(struct source *source, const struct frame *frame)
+{
+    const struct peer_input_options *options = &source->input->options;
+    if (clock_monotonic_ms() >= source->greeting.ask_at_ms) {
+        ask_to_greet(source);
+    }
+    if (frame->cluster_id == 0 && options->guard->is_public(frame->body, true)) {
+        options->receive(options->context, frame);
+    } else {
+        log_refusal(source, "the cluster is closed, and this node has not proved its secret");
+    }
+}
+
+static void take_frame(struct source *source, const struct frame *frame)
+{
+    const struct peer_input_options *options = &source->input->options;
+    const struct peer_guard *guard = options->guard;
+    if ((frame->flags & FRAME_IDENTIFY) != 0) {
+        send_identity(source);
+    } else if ((frame->flags & FRAME_GREETING) != 0 && guard != NULL) {
+        guard->receive(guard->context, NODE_NONE, &source->greeting, frame, &source->carrier.out);
+        connection_wake(source->carrier.connection);
+    } else if (!greeting_trusts(&source->greeting, guard, frame)) {
+        take_from_stranger(source, frame);
+    } else {
+        source->cluster_id = frame->cluster_id;
+        source->from = frame->from;
+        note_frame_on_link(source, frame);
+        options->receive(options->context, frame);
+    }
+}
+
 static void added(void *session, size_t size)
 {
     struct source *source = session;
     struct peer_input *input = source->input;
     buf_added(&source->in, size);
     input->stats.bytes += size;
-    frame_input_report(&source->in, 0, input->options.data_arrived, input->options.context);
+    if (!lacks_proof(source)) {
+        frame_input_report(&source->in, 0, input->options.data_arrived, input->options.context);
+    }
     while (!source->is_bad) {
         struct frame frame;
         size_t consumed = 0;
@@ -149,15 +207,12 @@ static void added(void *session, size_t size)
             break;
         }
         input->stats.messages++;
-        source->cluster_id = frame.cluster_id;
-        source->from = frame.from;
-        if ((frame.flags & FRAME_IDENTIFY) != 0) {
-            send_identity(source);
-        } else {
-            note_frame_on_link(source, &frame);
-            input->options.receive(input->options.context, &frame);
-        }
+        take_frame(source, &frame);
         buf_trim(&source->in, consumed);
+    }
+    if (lacks_proof(source) && (frame_announced_size(buf_bytes(&source->in)) > STRANGER_SIZE_MAX ||
+                                buf_size(&source->carrier.out) > STRANGER_SIZE_MAX)) {
+        drop_source(source, &input->stats.malformed, "too much from a node without the secret");
     }
     frame_input_recycle(&source->in);
 }
@@ -221,6 +276,7 @@ int peer_input_new(struct loop *loop,
                 .wants_close = wants_close,
                 .is_mid_command = always_false,
                 .is_busy = always_false,
+                .is_anonymous = lacks_proof,
                 .closed = closed,
             },
     };
@@ -261,7 +317,8 @@ void peer_input_send_back(struct peer_input *input, const struct frame *frame)
     Q_CHECK(size <= PEER_BACK_SIZE_MAX);
     for (struct list *at = input->sources.previous; at != &input->sources; at = at->previous) {
         struct source *source = LIST_ITEM(at, struct source, link);
-        if (source->from != frame->to || source->cluster_id != frame->cluster_id) {
+        if (source->from != frame->to || source->cluster_id != frame->cluster_id ||
+            lacks_proof(source)) {
             continue;
         }
         struct buf *out = &source->carrier.out;
@@ -271,6 +328,20 @@ void peer_input_send_back(struct peer_input *input, const struct frame *frame)
             Q_CHECK(frame_seal(room, size, frame) == Q_OK);
             buf_added(out, size);
             connection_wake(source->carrier.connection);
+        }
+    }
+}
+
+void peer_input_follow_guard(struct peer_input *input)
+{
+    struct list *at = input->sources.next;
+    while (at != &input->sources) {
+        struct source *source = LIST_ITEM(at, struct source, link);
+        at = at->next;
+        if (source->carrier.link != NULL && lacks_proof(source)) {
+            connection_close(source->carrier.connection);
+        } else if (source->from != NODE_NONE || source->greeting.has_keys) {
+            ask_to_greet(source);
         }
     }
 }

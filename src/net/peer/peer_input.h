@@ -2,7 +2,8 @@
  * to this node.
  *
  * Every frame must be intact and addressed to this node; the first one that is not ends its
- * connection. The receiver decides whether the sender is known. In the other direction, these
+ * connection. A frame that the guard does not trust is dropped, and its sender is asked to greet
+ * (greeting.h). The receiver decides whether the sender is known. In the other direction, these
  * connections carry the frames that a link "returns" (struct peer_carrier), the frames of
  * peer_input_send_back, and the answer to a FRAME_IDENTIFY.
  */
@@ -12,6 +13,7 @@
 #include "base/ids.h"
 #include "net/listener/listener.h"
 #include "net/peer/frame_input.h"
+#include "net/peer/greeting.h"
 #include "wire/frame.h"
 
 struct peer_input;
@@ -19,8 +21,9 @@ struct peer_link;
 
 struct peer_input_options {
     struct address address;
-    bool awaits_address;          /* As in struct listener_options. */
-    const struct tls_policy *tls; /* Borrowed; NULL = plain. Accepts only node certificates. */
+    bool awaits_address;            /* As in struct listener_options. */
+    const struct tls_policy *tls;   /* Borrowed; NULL = plain. Accepts only node certificates. */
+    const struct peer_guard *guard; /* Borrowed; NULL = every peer is trusted. */
     void *context;
     /* Returns this node's id, or NODE_NONE while it has none. A node without an id accepts frames
      * for any node, because one of them may tell it its id. */
@@ -64,6 +67,10 @@ void peer_input_free(struct peer_input *input);
  * enough: the one from the peer's keepalive thread discards its input, and cannot be told from the
  * others. */
 void peer_input_send_back(struct peer_input *input, const struct frame *frame);
+
+/* Call when the guard has changed. Asks for new greetings, and returns no more frames on
+ * connections that lack a proof. */
+void peer_input_follow_guard(struct peer_input *input);
 
 /* Whether a connection on which `peer` has sent a frame is still open. */
 bool peer_input_is_connected(const struct peer_input *input, node_id peer);

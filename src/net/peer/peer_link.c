@@ -6,8 +6,7 @@
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "net/listener/connection.h"
-#include "net/peer/dialer.h"
-#include "wire/duplex.h"
+#include "net/peer/peer_link_private.h"
 
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -38,44 +37,6 @@
 #define READ_SIZE       ((size_t)64 * 1024)
 #define SMALL_READ_SIZE ((size_t)4 * 1024)
 
-enum link_state { LINK_WAITING, LINK_DIALLING, LINK_HANDSHAKING, LINK_CONNECTED, LINK_BREAKING };
-
-struct peer_link {
-    uv_tcp_t socket; /* Open in HANDSHAKING, CONNECTED and BREAKING. */
-    uv_timer_t timer;
-    struct dialer *dialer; /* Owned until the link is closing. */
-    uv_write_t write;
-    struct loop_work work;
-    struct loop *loop;
-    struct peer_link_options options;
-    enum link_state state;
-    struct buf queue;   /* Owned. Sealed frames, possibly followed by one being built. */
-    struct buf writing; /* Owned. Lent to uv_write while is_writing. */
-    size_t message_at;  /* Size of `queue` when the current message began. */
-    bool is_control;
-    bool is_writing;
-    bool in_message;
-    bool is_closing;
-    bool timer_is_open;
-    uint32_t backoff_ms;
-    uint32_t failures;    /* Consecutive failed dials; only the first is logged. */
-    uint32_t short_lives; /* Consecutive short-lived connections; only the first is logged. */
-    uint64_t connected_at_ms;
-    char reason[DIALER_REASON_SIZE]; /* The last failure that was logged. */
-    uint64_t reason_at_ms;
-    struct peer_link_stats stats;
-    struct tcp_baseline baseline; /* Of `socket`. */
-    struct duplex duplex;
-    struct peer_carrier *carrier; /* Borrowed; NULL = none. Written to only while CONNECTED. */
-    struct buf input;             /* Owned. Reading also detects when the peer hangs up. */
-    bool ignores_input;      /* This connection has delivered something other than valid frames. */
-    struct tls_channel *tls; /* Owned; NULL = this connection is plain. */
-    struct buf ciphertext;   /* Owned. Room for one read. */
-    bool has_answered;       /* The peer has answered in this handshake. */
-    bool was_turned_down;    /* The last handshake failed: another address may be the right one. */
-    bool tries_plain;        /* The next dial is without TLS. */
-};
-
 static void dial_later(struct peer_link *link);
 
 static void release_link(struct peer_link *link)
@@ -83,6 +44,7 @@ static void release_link(struct peer_link *link)
     if (link->is_closing && link->state == LINK_WAITING && !link->timer_is_open) {
         buf_deinit(&link->queue);
         buf_deinit(&link->writing);
+        buf_deinit(&link->greetings);
         buf_deinit(&link->input);
         buf_deinit(&link->ciphertext);
         heap_free(link);
@@ -144,27 +106,12 @@ static void give_up_handshake(struct peer_link *link, const char *reason)
     uv_close((uv_handle_t *)&link->socket, socket_closed);
 }
 
-/* Stops using the carrier, and goes back to the link's own connection. With `closes`, also closes
- * the carrier's connection. */
-static void leave_carrier(struct peer_link *link, bool closes)
-{
-    struct peer_carrier *carrier = link->carrier;
-    link->carrier = NULL;
-    duplex_reset(&link->duplex);
-    if (carrier != NULL) {
-        carrier->link = NULL;
-        if (closes) {
-            connection_close(carrier->connection);
-        }
-    }
-}
-
 static size_t carrier_queue_size(const struct peer_link *link)
 {
     return link->carrier != NULL ? buf_size(&link->carrier->out) : 0;
 }
 
-static void log_loss(const struct peer_link *link, const char *reason)
+void link_log_loss(const struct peer_link *link, const char *reason)
 {
     if (!link->is_closing && link->short_lives == 0 && !link->is_control) {
         log_event(LOG_WARN, "peer_lost", "peer=%u address=\"%s:%u\" reason=\"%s\"",
@@ -173,8 +120,7 @@ static void log_loss(const struct peer_link *link, const char *reason)
     }
 }
 
-/* Ends the current connection, and tells the owner if it was established. */
-static void break_off(struct peer_link *link, const char *reason)
+void link_break_off(struct peer_link *link, const char *reason)
 {
     if (link->state == LINK_HANDSHAKING) {
         give_up_handshake(link, reason);
@@ -182,14 +128,14 @@ static void break_off(struct peer_link *link, const char *reason)
     if (link->state != LINK_CONNECTED) {
         return;
     }
-    log_loss(link, reason);
+    link_log_loss(link, reason);
     note_life(link);
     link->state = LINK_BREAKING;
     duplex_reset(&link->duplex);
     /* A carrier with queued frames is closed by become_connected. Until then it shows that a peer
      * whose proxy refuses connections is still running. */
     if (carrier_queue_size(link) == 0) {
-        leave_carrier(link, false);
+        link_leave_carrier(link, false);
     }
     loop_unmark(&link->work);
     uv_close((uv_handle_t *)&link->socket, socket_closed);
@@ -204,7 +150,7 @@ static void break_off(struct peer_link *link, const char *reason)
 static void break_with_error(struct peer_link *link, int error)
 {
     link->stats.timeouts += error == UV_ETIMEDOUT;
-    break_off(link, error == UV_EOF ? "closed by the peer" : uv_strerror(error));
+    link_break_off(link, error == UV_EOF ? "closed by the peer" : uv_strerror(error));
 }
 
 /* After a hang-up, the peer's last frames may still be unread. The connection is then left open,
@@ -214,12 +160,6 @@ static void fail_write(struct peer_link *link, int error)
     if (link->state != LINK_CONNECTED || (error != UV_EPIPE && error != UV_ECONNRESET)) {
         break_with_error(link, error);
     }
-}
-
-/* Uses the loop's cached time, to avoid a clock call for each frame. */
-static uint64_t turn_ms(const struct peer_link *link)
-{
-    return uv_now(loop_uv(link->loop));
 }
 
 static bool shares(const struct peer_link *link)
@@ -249,9 +189,30 @@ static void on_allocate(uv_handle_t *handle, size_t suggested, uv_buf_t *out)
     *out = uv_buf_init((char *)room, (unsigned)size);
 }
 
+static void take_greeting(struct peer_link *link, const struct frame *frame)
+{
+    const struct peer_link_options *options = &link->options;
+    struct greeting *greeting = &link->greeting;
+    const bool was_waiting = greeting->is_waiting;
+    options->guard->receive(options->guard->context, options->peer, greeting, frame,
+                            &link->greetings);
+    loop_mark(link->loop, LOOP_PEERS, &link->work);
+    if (greeting->is_proven && greeting->has_withheld) {
+        greeting->has_withheld = false;
+        link->is_up = false;
+        options->changed(options->context, options->peer, false);
+    }
+    if (!link->is_up && was_waiting) {
+        (void)uv_timer_stop(&link->timer);
+        link->is_up = true;
+        options->changed(options->context, options->peer, true);
+    }
+}
+
 static void take_frame(struct peer_link *link, const struct frame *frame)
 {
-    if (duplex_accept_returned(&link->duplex, link->is_control, frame, turn_ms(link))) {
+    if (greeting_trusts(&link->greeting, link->options.guard, frame) &&
+        duplex_accept_returned(&link->duplex, link->is_control, frame, link_turn_ms(link))) {
         link->options.receive(link->options.context, frame);
     }
 }
@@ -268,11 +229,15 @@ static bool take_frames(struct peer_link *link)
             return frame_announced_size(buf_bytes(&link->input)) <= PEER_BACK_SIZE_MAX ||
                    gets_returned_frames(link);
         }
-        if (result != Q_OK || options->receive == NULL || frame.from != options->peer ||
-            !frame_is_for(&frame, options->self(options->context))) {
+        if (result == Q_OK && (frame.flags & FRAME_GREETING) != 0 && options->guard != NULL &&
+            buf_size(&link->greetings) < SMALL_READ_SIZE) {
+            take_greeting(link, &frame);
+        } else if (result != Q_OK || options->receive == NULL || frame.from != options->peer ||
+                   !frame_is_for(&frame, options->self(options->context))) {
             return false;
+        } else {
+            take_frame(link, &frame);
         }
-        take_frame(link, &frame);
         buf_trim(&link->input, size);
     }
     return true;
@@ -285,14 +250,16 @@ static void take_input(struct peer_link *link, size_t size)
     }
     if (!link->ignores_input) {
         buf_added(&link->input, size);
-        frame_input_report(&link->input, FRAME_SHARES, link->options.data_arrived,
-                           link->options.context);
+        if (!greeting_is_lacking(&link->greeting, link->options.guard)) {
+            frame_input_report(&link->input, FRAME_SHARES, link->options.data_arrived,
+                               link->options.context);
+        }
         link->ignores_input = !take_frames(link);
     }
     if (link->ignores_input) {
         buf_clear(&link->input);
         if (gets_returned_frames(link)) {
-            break_off(link, "it has sent a damaged frame, or something else");
+            link_break_off(link, "it has sent a damaged frame, or something else");
         }
     }
     frame_input_recycle(&link->input);
@@ -338,23 +305,28 @@ static void write_all(struct peer_link *link, struct buf *output)
     link->write.data = link;
     const int result = uv_write(&link->write, (uv_stream_t *)&link->socket, &piece, 1, on_written);
     if (result != 0) {
-        break_off(link, uv_strerror(result));
+        link_break_off(link, uv_strerror(result));
     }
 }
 
-static void flush_tls(struct peer_link *link)
+/* Writes on the link's own connection. With TLS, a part of `frames` may stay. */
+static void write_frames(struct peer_link *link, struct buf *frames)
 {
+    if (link->tls == NULL) {
+        write_all(link, frames);
+        return;
+    }
     if (!tls_channel_revalidate(link->tls, link->options.tls)) {
-        break_off(link, "its CA is no longer trusted");
+        link_break_off(link, "its CA is no longer trusted");
         return;
     }
     do {
-        if (!tls_channel_seal(link->tls, &link->queue, SEAL_SIZE)) {
-            break_off(link, tls_stream_error(link->tls->stream));
+        if (!tls_channel_seal(link->tls, frames, SEAL_SIZE)) {
+            link_break_off(link, tls_stream_error(link->tls->stream));
             return;
         }
         write_all(link, &link->tls->out);
-    } while (link->state == LINK_CONNECTED && !link->is_writing && buf_size(&link->queue) > 0);
+    } while (link->state == LINK_CONNECTED && !link->is_writing && buf_size(frames) > 0);
 }
 
 static void return_queue(struct peer_link *link)
@@ -380,25 +352,33 @@ static void flush_link(struct loop_work *work)
         return;
     }
     Q_CHECK(!link->in_message);
+    if (buf_size(&link->greetings) > 0 && !link->is_in_frame) {
+        write_frames(link, &link->greetings);
+        if (link->state != LINK_CONNECTED || link->is_writing) {
+            return;
+        }
+    }
     const size_t size = buf_size(&link->queue);
-    if (size > 0 && duplex_choose(&link->duplex, link->is_control, size, turn_ms(link))) {
+    if (size > 0 && duplex_choose(&link->duplex, link->is_control, size, link_turn_ms(link))) {
         return_queue(link);
     }
-    if (link->tls != NULL) {
-        flush_tls(link);
-    } else {
-        write_all(link, &link->queue);
-    }
-    if (buf_size(&link->queue) == 0) {
+    write_frames(link, &link->queue);
+    link->is_in_frame = buf_size(&link->queue) > 0;
+    if (!link->is_in_frame) {
         buf_recycle(&link->queue, KEEP_SIZE);
     }
+}
+
+static void handshake_timed_out(uv_timer_t *timer)
+{
+    link_break_off(timer->data, "the handshake took too long");
 }
 
 static void become_connected(struct peer_link *link)
 {
     /* Close a carrier with a backlog, which must not arrive among new frames. Bytes that the kernel
      * or TLS has already taken still may. */
-    leave_carrier(link, carrier_queue_size(link) > 0);
+    link_leave_carrier(link, carrier_queue_size(link) > 0);
     link->state = LINK_CONNECTED;
     link->connected_at_ms = clock_monotonic_ms();
     link->failures = 0;
@@ -411,7 +391,13 @@ static void become_connected(struct peer_link *link)
                   link->options.peer, link->options.address.host, link->options.address.port,
                   link->tls != NULL);
     }
-    link->options.changed(link->options.context, link->options.peer, true);
+    link->is_up = link->options.guard == NULL || !link->options.guard->has_secret;
+    if (link->is_up) {
+        link->options.changed(link->options.context, link->options.peer, true);
+    } else {
+        (void)uv_timer_start(&link->timer, handshake_timed_out, TLS_HANDSHAKE_MS, 0);
+        peer_link_greet(link);
+    }
 }
 
 static void take_ciphertext(struct peer_link *link, struct bytes ciphertext)
@@ -419,7 +405,7 @@ static void take_ciphertext(struct peer_link *link, struct bytes ciphertext)
     struct tls_stream *stream = link->tls->stream;
     if (!tls_channel_feed(link->tls, ciphertext)) {
         write_all(link, &link->tls->out); /* The alert tells the peer why. */
-        break_off(link, tls_stream_error(stream));
+        link_break_off(link, tls_stream_error(stream));
         return;
     }
     loop_mark(link->loop, LOOP_PEERS, &link->work);
@@ -434,7 +420,7 @@ static void take_ciphertext(struct peer_link *link, struct bytes ciphertext)
         take_input(link, size > 0 ? (size_t)size : 0);
     }
     if (tls_stream_has_ended(stream)) {
-        break_off(link, tls_stream_error(stream));
+        link_break_off(link, tls_stream_error(stream));
     }
 }
 
@@ -443,7 +429,7 @@ static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *room)
     struct peer_link *link = stream->data;
     if (size < 0 && link->state == LINK_HANDSHAKING && !link->has_answered) {
         link->tries_plain = link->options.tls->allows_plain;
-        break_off(link, "it hung up without an answer; does it run without TLS?");
+        link_break_off(link, "it hung up without an answer; does it run without TLS?");
     } else if (size < 0) {
         break_with_error(link, (int)size);
     } else if (link->tls == NULL) {
@@ -452,11 +438,6 @@ static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *room)
         link->has_answered = true;
         take_ciphertext(link, bytes_of(room->base, (size_t)size));
     }
-}
-
-static void handshake_timed_out(uv_timer_t *timer)
-{
-    break_off(timer->data, "the handshake took too long");
 }
 
 static void begin_handshake(struct peer_link *link)
@@ -482,7 +463,7 @@ static void on_dial_failed(void *context, const char *reason, bool is_refused)
 }
 
 /* Errors are ignored: these calls fail only on a dead socket, which the next read reports. */
-static void set_socket_options(int fd)
+void link_set_socket_options(int fd)
 {
     const unsigned is_on = 1;
     const unsigned timeout_ms = UNACKNOWLEDGED_MAX_MS;
@@ -506,9 +487,12 @@ static void on_dialled(void *context, int fd)
         uv_close((uv_handle_t *)&link->socket, socket_closed);
         return;
     }
-    set_socket_options(fd);
+    link_set_socket_options(fd);
     link->baseline = (struct tcp_baseline){0};
     buf_clear(&link->queue);
+    buf_clear(&link->greetings);
+    link->greeting = (struct greeting){0};
+    link->is_in_frame = false;
     const bool is_plain = link->options.tls == NULL || link->tries_plain;
     link->tries_plain = false;
     if (is_plain) {
@@ -527,7 +511,7 @@ static bool is_in_doubt(void *context)
 
 static void on_moved(void *context)
 {
-    break_off(context, "its name has another address now");
+    link_break_off(context, "its name has another address now");
 }
 
 static void dial_peer(uv_timer_t *timer)
@@ -598,11 +582,11 @@ void peer_link_close(struct peer_link *link)
     loop_unmark(&link->work);
     uv_close((uv_handle_t *)&link->timer, timer_closed);
     dialer_close(link->dialer);
-    leave_carrier(link, carrier_queue_size(link) > 0);
+    link_leave_carrier(link, carrier_queue_size(link) > 0);
     if (link->state == LINK_DIALLING) {
         link->state = LINK_WAITING;
     } else {
-        break_off(link, "shutting down");
+        link_break_off(link, "shutting down");
     }
 }
 
@@ -622,15 +606,29 @@ void peer_link_redial(struct peer_link *link)
 void peer_link_reset(struct peer_link *link)
 {
     if (link->state == LINK_CONNECTED) {
-        leave_carrier(link, duplex_has_returned_frames(&link->duplex));
-        break_off(link, "the peer does not answer over this connection");
+        link_leave_carrier(link, duplex_has_returned_frames(&link->duplex));
+        link_break_off(link, "the peer does not answer over this connection");
     }
+}
+
+void peer_link_greet(struct peer_link *link)
+{
+    if (peer_link_greeting(link) != NULL) {
+        const struct peer_guard *guard = link->options.guard;
+        guard->greet(guard->context, link->options.peer, &link->greeting, &link->greetings);
+        loop_mark(link->loop, LOOP_PEERS, &link->work);
+    }
+}
+
+const struct greeting *peer_link_greeting(const struct peer_link *link)
+{
+    return link != NULL && link->state == LINK_CONNECTED ? &link->greeting : NULL;
 }
 
 struct buf *peer_link_begin(struct peer_link *link)
 {
     Q_CHECK(!link->in_message);
-    if (link->state != LINK_CONNECTED || link->is_closing) {
+    if (!peer_link_is_connected(link) || link->is_closing) {
         return NULL;
     }
     if (buf_size(&link->queue) + buf_size(&link->writing) + carrier_queue_size(link) >=
@@ -650,6 +648,14 @@ void peer_link_end(struct peer_link *link)
     Q_CHECK(link->in_message);
     link->in_message = false;
     const size_t size = buf_size(&link->queue) - link->message_at;
+    uint8_t *start = link->queue.data + link->queue.start + link->message_at;
+    const struct bytes body = bytes_of(start + FRAME_HEADER_SIZE, size - FRAME_HEADER_SIZE);
+    if (greeting_is_lacking(&link->greeting, link->options.guard) &&
+        !link->options.guard->is_public(body, false)) {
+        link->greeting.has_withheld = true;
+        buf_chop_to(&link->queue, link->message_at);
+        return;
+    }
     const node_id self = link->options.self(link->options.context);
     const bool knows_peer = self != NODE_NONE && link->options.peer < LINK_NONMEMBER_FIRST;
     struct frame frame = {
@@ -661,7 +667,6 @@ void peer_link_end(struct peer_link *link)
     if (knows_peer && size <= FRAME_SIZE_MAX && shares(link)) {
         duplex_stamp(&link->duplex, &frame);
     }
-    uint8_t *start = link->queue.data + link->queue.start + link->message_at;
     if (frame_seal(start, size, &frame) != Q_OK) {
         log_event(LOG_ERROR, "peer_message_too_big", "peer=%u bytes=%zu", link->options.peer, size);
         buf_chop_to(&link->queue, link->message_at);
@@ -672,71 +677,9 @@ void peer_link_end(struct peer_link *link)
     loop_mark(link->loop, LOOP_PEERS, &link->work);
 }
 
-/* Gives up the carrier. If data frames may be lost, the owner is told of a disconnect and a
- * reconnect. The link's own connection stays open, because a peer that has no connection from this
- * node and cannot dial it concludes that this node has exited. */
-static void lose_carrier(struct peer_link *link, bool closes)
-{
-    const bool loses_data = !link->is_control && duplex_has_returned_frames(&link->duplex);
-    const bool has_timed_out = connection_has_timed_out(link->carrier->connection);
-    leave_carrier(link, closes);
-    if (!loses_data) {
-        return;
-    }
-    Q_CHECK(!link->in_message);
-    link->stats.timeouts += has_timed_out;
-    log_loss(link, "the peer's own connection has ended");
-    /* No queued frame is partly sent: frames are returned only after all were acknowledged. */
-    buf_clear(&link->queue);
-    link->options.changed(link->options.context, link->options.peer, false);
-    if (link->state == LINK_CONNECTED) {
-        link->options.changed(link->options.context, link->options.peer, true);
-    }
-}
-
-void peer_link_note_frame(struct peer_link *link,
-                          const struct frame *frame,
-                          struct peer_carrier *carrier)
-{
-    /* A connection serves one link. Breaking another could close it while its input is read. */
-    if (carrier->link != NULL && carrier->link != link) {
-        return;
-    }
-    if (link->carrier != NULL && link->carrier->serial < carrier->serial) {
-        /* The peer has abandoned the older connection. */
-        lose_carrier(link, duplex_has_returned_frames(&link->duplex));
-    }
-    if (link->state != LINK_CONNECTED || frame->to == NODE_NONE) {
-        return;
-    }
-    if (frame->from < frame->to && link->carrier != carrier) {
-        const bool keeps_tls = link->tls == NULL || connection_is_encrypted(carrier->connection);
-        if (link->carrier != NULL || !keeps_tls) {
-            return;
-        }
-        link->carrier = carrier;
-        carrier->link = link;
-        set_socket_options(connection_descriptor(carrier->connection));
-    }
-    const bool is_stalled =
-        link->is_control && duplex_detect_stall(&link->duplex, frame, carrier->serial);
-    duplex_note(&link->duplex, frame, turn_ms(link));
-    if (is_stalled) {
-        break_off(link, "returned frames do not arrive");
-    }
-}
-
-void peer_carrier_deinit(struct peer_carrier *carrier)
-{
-    if (carrier->link != NULL) {
-        lose_carrier(carrier->link, false);
-    }
-    buf_deinit(&carrier->out);
-}
-
 bool peer_link_is_connected(const struct peer_link *link)
 {
-    return link->state == LINK_CONNECTED;
+    return link->state == LINK_CONNECTED && link->is_up;
 }
 
 bool peer_link_remote(const struct peer_link *link, struct sockaddr_storage *out_address)

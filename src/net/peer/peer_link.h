@@ -24,6 +24,10 @@
  * the policy allows plain connections, a peer that hangs up on the first TLS message is assumed to
  * have no TLS, and the next dial is plain.
  *
+ * A node that has a cluster's secret greets first (greeting.h), and its link counts as connected
+ * once the peer has responded. If the secret is demanded and the peer has not proved it, the link
+ * carries only public messages.
+ *
  * A peer that vanishes silently is detected by TCP_USER_TIMEOUT: bytes that stay unacknowledged for
  * 3 s break the connection. A proxy may acknowledge bytes and never pass them on, so the owner also
  * resets a link over which the peer does not answer (node/control/health/reachability.h).
@@ -36,6 +40,7 @@
 #include "net/address.h"
 #include "net/loop.h"
 #include "net/peer/frame_input.h"
+#include "net/peer/greeting.h"
 #include "net/peer/tcp_usage.h"
 #include "net/tls_channel.h"
 #include "wire/frame.h"
@@ -54,7 +59,8 @@ struct peer_link_options {
     node_id peer;           /* From LINK_NONMEMBER_FIRST on: whichever node is at `address`. */
     struct address address; /* Resolved again for every dial, since the IP may change. */
     size_t queue_size_max;  /* 0 = PEER_QUEUE_SIZE_MAX. */
-    const struct tls_policy *tls; /* Borrowed; NULL = plain. */
+    const struct tls_policy *tls;   /* Borrowed; NULL = plain. */
+    const struct peer_guard *guard; /* Borrowed; NULL = every peer is trusted. */
     /* Set for a control connection (net/peer/control_link.h), which dials this numeric address and
      * logs nothing. `address` still names the host of the certificate. Read by peer_link_new only.
      */
@@ -106,6 +112,11 @@ void peer_link_redial(struct peer_link *link);
 
 /* Closes the connection and dials again. Call when the peer does not answer over it. */
 void peer_link_reset(struct peer_link *link);
+
+/* Greets the peer again, if there is a connection. `link` may be NULL, as in the next. */
+void peer_link_greet(struct peer_link *link);
+/* Returns the greeting of the current connection, borrowed; NULL = there is none. */
+const struct greeting *peer_link_greeting(const struct peer_link *link);
 
 /* Begins a message. Append its body to the result, then call peer_link_end. Returns NULL if the
  * link is down or its queue is full. */

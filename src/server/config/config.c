@@ -187,7 +187,7 @@ static bool resolve(struct config *config,
 }
 
 /* Refuses an address that other hosts can reach unless it is protected. Without TLS, anyone who can
- * eavesdrop or reach the peer port controls the data, even if passwords are set. */
+ * intercept the traffic controls the data, even if passwords are set. */
 static bool check_address(const struct options *options,
                           struct config *config,
                           const char *name,

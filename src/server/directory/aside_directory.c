@@ -3,6 +3,7 @@
 #include "base/os/clock.h"
 #include "node/context/data_version.h"
 #include "node/control/map/removal.h"
+#include "server/gate/secret_file.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -21,8 +22,8 @@ static bool has_prefix(const char *name, const char *prefix)
 
 static bool stays(const char *name)
 {
-    static const char *const NAMES[] = {".",         "..", "LOCK", "lost+found", DATA_VERSION_PATH,
-                                        REMOVAL_PATH};
+    static const char *const NAMES[] = {
+        ".", "..", "LOCK", "lost+found", DATA_VERSION_PATH, REMOVAL_PATH, SECRET_PATH};
     for (size_t i = 0; i < sizeof NAMES / sizeof NAMES[0]; i++) {
         if (strcmp(name, NAMES[i]) == 0) {
             return true;

@@ -24,7 +24,11 @@ static bool make_target(const struct server *server,
                                     .to = link->id};
         const char *host = peer_link_tls_host(link->link);
         memcpy(out_target->tls_host, host, strlen(host) + 1);
-        out_target->is_standby = host[0] != '\0' || !address_is_loopback(&out_target->address);
+        const struct secret *secret = gate_demanded_secret(server->gate);
+        out_target->has_secret = secret != NULL;
+        out_target->secret = secret != NULL ? *secret : (struct secret){0};
+        out_target->is_standby =
+            host[0] != '\0' || secret != NULL || !address_is_loopback(&out_target->address);
         out_target->frame_size = FRAME_HEADER_SIZE + buf_size(&body);
         Q_CHECK(out_target->frame_size <= sizeof out_target->frame);
         memcpy(out_target->frame + FRAME_HEADER_SIZE, buf_bytes(&body).data, buf_size(&body));

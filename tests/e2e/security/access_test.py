@@ -118,12 +118,14 @@ def first_second():
     for node in (2, 3):
         cluster.start(node, cluster=FOUNDERS, admin_password_file=password_file)
 
-    def formed():
+    def formed(nodes):
         expect_closed(1)
         expect(isinstance(resp(cluster.resp(4), "SET", "early", "1"), Error), "node 4 was open")
         equal(ask("admin", "GET", "/status")[0], 200)
-        return all(ask(None, "GET", "/health", node=node)[0] == 200 for node in cluster.all_nodes())
-    wait_until(formed, WAIT_S, "all nodes are ready")
+        return all(ask(None, "GET", "/health", node=node)[0] == 200 for node in nodes)
+    wait_until(lambda: formed((1, 2, 3)), WAIT_S, "the founders are ready")
+    quorate(ADMIN, "member", "add", f"127.0.0.1:{cluster.peer(4)}")
+    wait_until(lambda: formed(cluster.all_nodes()), WAIT_S, "all nodes are ready")
     for node in cluster.all_nodes():
         expect_closed(node)
     with login("admin", 4) as admin:

@@ -31,6 +31,8 @@ struct node_invitation {
 };
 /* Invites the node that waits at `address` (serve --await-invite, or --join). */
 void node_invite(struct control *control, struct node_invitation *invitation, const char *address);
+/* Whether an invitation of that address is in progress. */
+bool node_is_inviting(const struct control *control, const char *address);
 /* Stops waiting for the invitation; the node may still become a member. Does nothing if the
  * invitation is not in progress. */
 void node_invite_cancel(struct node_invitation *invitation);

@@ -123,6 +123,13 @@ void node_invite(struct control *control, struct node_invitation *invitation, co
     list_append(&control->membership->hosting->invitations, &invitation->link);
 }
 
+bool node_is_inviting(const struct control *control, const char *address)
+{
+    struct cluster_address checked;
+    return cluster_address_set(&checked, bytes_of_text(address)) == Q_OK &&
+           invitation_at(control, &checked) != NULL;
+}
+
 void node_invite_cancel(struct node_invitation *invitation)
 {
     if (invitation->link.next != NULL) {

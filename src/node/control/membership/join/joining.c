@@ -234,13 +234,13 @@ static void log_waiting(struct control *control)
     }
 }
 
-static void note_refusal(struct control *control, const struct join_answer *answer)
+void joining_note_refusal(struct control *control, const char *text)
 {
     struct joining *joining = &control->membership->joining;
-    if (strcmp(answer->text, joining->answer.text) != 0) {
+    if (strcmp(text, joining->answer.text) != 0) {
         joining->log_at_ms = control->ctx->now_ms;
     }
-    joining->answer = *answer;
+    (void)snprintf(joining->answer.text, sizeof joining->answer.text, "%s", text);
     joining->answered_at_ms = control->ctx->now_ms;
 }
 
@@ -252,7 +252,7 @@ void joining_answered(struct control *control, struct reader *r)
     if (r->failed || !joining->is_wanted || answer.nonce != control->ctx->identity.nonce) {
         return;
     }
-    note_refusal(control, &answer);
+    joining_note_refusal(control, answer.text);
 }
 
 bool joining_leaves_zone(const struct node_context *ctx)
@@ -469,9 +469,7 @@ void joining_invited(struct control *control, uint64_t cluster_id, struct reader
     }
     struct cluster_map *map = read_map(control->ctx, cluster_id, &invitation);
     if (map != NULL && map->cluster_version < CLUSTER_VERSION_MIN) {
-        struct join_answer refusal = {.nonce = invitation.nonce};
-        (void)snprintf(refusal.text, sizeof refusal.text, "%s", BOOT_CLUSTER_IS_OLD);
-        note_refusal(control, &refusal);
+        joining_note_refusal(control, BOOT_CLUSTER_IS_OLD);
     } else if (map != NULL) {
         adopt_map(control, invitation.id, map);
     }

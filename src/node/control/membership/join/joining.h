@@ -47,6 +47,8 @@ void joining_stop(struct control *control);
 /* Handle the messages about joining, from any sender. */
 void joining_invited(struct control *control, uint64_t cluster_id, struct reader *r);
 void joining_answered(struct control *control, struct reader *r);
+/* Shows `text` for a while as the reason why the node is not let in. */
+void joining_note_refusal(struct control *control, const char *text);
 /* Whether this member's map has a zone for it, and it was started in another. */
 bool joining_leaves_zone(const struct node_context *ctx);
 /* Whether --span-zones forbids that zone, by this member's map. The member then takes no part in
