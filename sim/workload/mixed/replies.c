@@ -336,9 +336,26 @@ void mixed_take_frame(struct mixed_client *client, const struct strict_frame *fr
 
 /* ---- the end of a connection ---- */
 
+/* Whether the user has lost a command while a script or transaction, which could use it, was in
+ * flight. The node then cancels all commands, and their outcomes are unknown. */
+static bool is_revoked(const struct mixed_client *client)
+{
+    bool may_use_it = false;
+    for (uint32_t i = 0; i < client->talk.pending_count; i++) {
+        const struct mixed_command *command = &client->pending[i];
+        const feature_set opaque =
+            feature_if(FEATURE_MULTI, true) | feature_if(FEATURE_SCRIPT, true);
+        may_use_it |= command->kind == MIXED_WRITE && (command->features & opaque) != 0;
+    }
+    return may_use_it && session_was_dropped_for(client->connection.session, DROP_PERMISSIONS);
+}
+
 void mixed_take_close(struct mixed_client *client)
 {
     struct mixed_conversation *talk = &client->talk;
+    if (is_revoked(client)) {
+        return;
+    }
     const bool is_served = talk->has_ended && (!is_reply_due(client) || talk->has_cut_wait);
     /* A standalone listener sends no nil for a blocking command whose client has closed its side,
      * and drops its clients when the node has no majority. */

@@ -92,7 +92,7 @@ static void recheck_session(struct session *session, const struct user *was_anon
         return;
     }
     if (session->kind == SESSION_RESP) {
-        resp_access_revoke(session->resp, is_logged_out);
+        resp_access_revoke(session->resp, before, is_logged_out);
     } else if (session->kind == SESSION_HTTP) {
         http_access_revoke(session->http);
     }

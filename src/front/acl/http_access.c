@@ -308,8 +308,8 @@ bool http_access_has_prefix(struct http_session *http, const char *command)
 void http_access_revoke(struct http_session *http)
 {
     struct http_task *task = http->task;
-    if (!http->is_waiting || http->change != NULL || http->cut != NULL ||
-        http->session->login.change != NULL || (task != NULL && task->outlasts_revocation)) {
+    if (!http->is_waiting || http->session->login.change != NULL ||
+        (task != NULL && task->outlasts_revocation)) {
         return;
     }
     if (task != NULL) {

@@ -213,17 +213,42 @@ static bool allows_key(void *context, struct bytes key)
                                writes ? KEY_ACCESS_BOTH : KEY_ACCESS_READ);
 }
 
-/* Whether the user certainly may run the command in flight. That is known only of a single command
- * that names all its keys, and that the node has not split up. */
-static bool is_still_allowed(const struct slot *slot, const struct user *user)
+static bool has_lost_command(const struct user *before,
+                             const struct user *user,
+                             const struct command *command)
+{
+    size_t count = 0;
+    const struct command *all = commands_all(&count);
+    const struct command *parent = NULL;
+    for (size_t i = 0; i < count; i++) {
+        for (size_t j = 0; j < all[i].subcommand_count; j++) {
+            parent = all[i].subcommands[j].id == command->id ? &all[i] : parent;
+        }
+    }
+    return command_set_has(&before->commands, parent, command) &&
+           !command_set_has(&user->commands, parent, command);
+}
+
+/* Whether the user certainly may still run the command in flight. That is not known of a script or
+ * a transaction. After a change of its key rules, it is known only of a command that names all its
+ * keys, and that the node has not split up. */
+static bool is_still_allowed(const struct slot *slot,
+                             const struct user *before,
+                             const struct user *user)
 {
     const struct command *command = slot->command;
     const struct node_request *request = &slot->node_request;
+    if (user == NULL || command->id == CMD_EXEC || has_lost_command(before, user, command) ||
+        (key_spec_has_keys(&command->keys) && strcmp(command->group, "scripting") == 0)) {
+        return false;
+    }
+    if (strcmp(before->record.keys, user->record.keys) == 0) {
+        return true;
+    }
     const bool has_arguments =
         request->payload != NULL || request->request.args == request->inline_args;
-    if (user == NULL || slot->task != NULL || !has_arguments ||
-        !key_spec_has_keys(&command->keys) || command->op != request->request.op ||
-        strcmp(command->group, "scripting") == 0 || command->id == CMD_SORT ||
+    if (slot->task != NULL || !has_arguments || !key_spec_has_keys(&command->keys) ||
+        command->op != request->request.op || command->id == CMD_SORT ||
         command->id == CMD_SORT_RO || request_crosses_keyspaces(request)) {
         return false;
     }
@@ -237,12 +262,13 @@ static bool is_still_allowed(const struct slot *slot, const struct user *user)
  * late. Their outcome is unknown, so the connection ends with them. */
 static void cancel_forbidden(struct resp_session *resp,
                              const struct slot *unblocked,
-                             bool is_logged_out)
+                             const struct user *before,
+                             const struct user *user)
 {
-    const struct user *user = is_logged_out ? NULL : session_user(resp->session);
     for (size_t i = 0; i < resp->slot_count && resp->session->login.change == NULL; i++) {
         const struct slot *slot = slot_at(resp, i);
-        if (!slot->is_done && slot != unblocked && !is_still_allowed(slot, user)) {
+        if (!slot->is_done && slot != unblocked && !is_still_allowed(slot, before, user)) {
+            resp_drop(resp, DROP_PERMISSIONS, "a command in flight may have lost its permissions");
             reply_queue_abort(resp);
             dispatch_cancel_all(resp);
             return;
@@ -250,7 +276,7 @@ static void cancel_forbidden(struct resp_session *resp,
     }
 }
 
-void resp_access_revoke(struct resp_session *resp, bool is_logged_out)
+void resp_access_revoke(struct resp_session *resp, const struct user *before, bool is_logged_out)
 {
     const bool was_subscribed = subscriptions_are_there(resp) || monitor_is_on(resp);
     subscriptions_end(resp);
@@ -268,7 +294,8 @@ void resp_access_revoke(struct resp_session *resp, bool is_logged_out)
             task->abandon(task);
         }
     }
-    cancel_forbidden(resp, was_blocked ? resp->blocking.slot : NULL, is_logged_out);
+    cancel_forbidden(resp, was_blocked ? resp->blocking.slot : NULL, before,
+                     is_logged_out ? NULL : session_user(resp->session));
     if (was_subscribed) {
         resp_drop(resp, DROP_PERMISSIONS, "its user has lost permissions");
     } else if (is_logged_out) {

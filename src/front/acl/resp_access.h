@@ -25,8 +25,8 @@ void resp_access_dry_run(struct call *call, const struct user *user);
 void resp_access_limit_input(struct resp_session *resp);
 /* Call when the session's user has lost permissions or its login has become invalid. Ends the
  * subscriptions, waits and transaction that the session has begun. If a command in flight may be
- * forbidden now, cancels all and closes the connection. */
-void resp_access_revoke(struct resp_session *resp, bool is_logged_out);
+ * forbidden now, cancels all and closes the connection. `before` is the user as it was. */
+void resp_access_revoke(struct resp_session *resp, const struct user *before, bool is_logged_out);
 
 /* Logs in with the credentials of AUTH or HELLO; HELLO may have none. Returns false after printing
  * an error. Safe to call whether or not access is checked. */
