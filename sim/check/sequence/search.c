@@ -364,6 +364,14 @@ static void report(struct search *search, bool is_proven, struct violation *viol
                       is_proven ? "no sequence explains the replies"
                                 : "the search has found no sequence within its limit",
                       search->furthest->placed_count);
+    /* A guess or a bar would hide the commands that are stuck. */
+    while (search->furthest->guessed_chain != 0) {
+        search->furthest = search->furthest->parent;
+    }
+    struct search_node *end = heap_alloc_raw(search->node_size);
+    memcpy(end, search->furthest, search->node_size);
+    end->barred_chain = 0;
+    search->furthest = end;
     find_candidates(search, search->furthest, STAGE_SURE);
     for (size_t i = 1; i <= search->candidate_count && i <= SHOWN_LINKS_MAX; i++) {
         explain(search, search->candidates[search->candidate_count - i], &text);
@@ -371,6 +379,8 @@ static void report(struct search *search, bool is_proven, struct violation *viol
     violation_report(violation, "sequence", "%.*s", (int)buf_size(&text),
                      (const char *)buf_bytes(&text).data);
     buf_deinit(&text);
+    search->furthest = NULL;
+    heap_free(end);
 }
 
 /* ---- the search ---- */
