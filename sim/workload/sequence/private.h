@@ -43,6 +43,9 @@ struct sequencer {
     /* It has order only for each shard. Shards change, so the history has a connection for each of
      * its keys, from `connection` on. */
     bool orders_by_shard;
+    /* With that order, a write in doubt precedes the key's later writes, but not its reads. A bit
+     * for each key whose last write is in doubt: its reads are not checked. */
+    uint32_t doubted_keys;
     struct sequence_call calls[SEQUENCER_DEPTH_MAX]; /* The pipeline. */
     uint32_t call_count;
     uint32_t ended_count;

@@ -60,6 +60,7 @@ static void begin_connection(struct sequencer *client)
     draw_listener(client);
     client->epoch = actor->connection.epoch;
     client->selected = 0;
+    client->doubted_keys = 0;
     client->connection = sequence_connect(&shared->history);
     for (int i = 1; i < SHARD_ORDER_KEYS && client->orders_by_shard; i++) {
         (void)sequence_connect(&shared->history); /* The numbers are consecutive. */
@@ -219,15 +220,20 @@ void sequencer_end_call(struct sequencer *client, const struct resp_reply *reply
     struct actor *actor = client->actor;
     struct sequencers *shared = client->shared;
     const struct sequence_call *call = &client->calls[client->ended_count++];
+    const uint32_t key_bit = client->orders_by_shard ? 1U << call->command.steps[0].key : 0;
+    const bool is_unordered = (client->doubted_keys & key_bit) != 0 && reply->kind != RESP_ERROR &&
+                              !sequence_command_writes(&call->command);
     if (resp_is_error(reply, "OUTCOMEUNKNOWN")) {
+        client->doubted_keys |= key_bit;
         sequence_end(&shared->history, call->number, SEQUENCE_UNKNOWN, reply->text);
         shared->has_new_doubt = true;
         plan_repeat(client, call);
-    } else if (is_refusal(&actor->world->options, reply)) {
+    } else if (is_unordered || is_refusal(&actor->world->options, reply)) {
         sequence_end(&shared->history, call->number, SEQUENCE_REFUSED, reply->text);
     } else if (reply->kind == RESP_ERROR) {
         actor_report_reply(actor, reply);
     } else {
+        client->doubted_keys &= ~key_bit;
         struct buf result = {0};
         append_result(&result, call, reply);
         sequence_end(&shared->history, call->number, SEQUENCE_ANSWERED, buf_bytes(&result));
