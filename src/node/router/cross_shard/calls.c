@@ -230,7 +230,11 @@ void call_for_rows(struct coordination *transaction, struct workspace_shard *sha
                               .args = &keys,
                               .arg_count = 1};
     if (transaction->takes_locks) {
-        request.op = workspace->adds_data ? OP_ACQUIRE : OP_ACQUIRE_TO_FREE;
+        /* A full keyspace must not refuse a transaction that adds data only to another one. */
+        const bool may_grow = workspace->destination.keyspace != KEYSPACE_NONE
+                                  ? shard == workspace->shards[0]
+                                  : !shard->is_foreign;
+        request.op = workspace->adds_data && may_grow ? OP_ACQUIRE : OP_ACQUIRE_TO_FREE;
         send_lock(transaction, shard, request, keys, call_take_rows);
     } else {
         send(transaction, shard, &request, call_take_rows);
