@@ -6,12 +6,10 @@ static struct destination destination_of_copy(const struct key_words *args)
     struct destination destination = {0};
     for (size_t i = 2; i < args->count; i++) {
         const struct bytes word = args->at(args->list, i);
-        if (bytes_equal_word(word, "REPLACE")) {
-            destination.replaces = true;
-        } else if (bytes_equal_word(word, "DB") && ++i < args->count &&
-                   bytes_to_int64(args->at(args->list, i), &destination.database)) {
+        if (bytes_equal_word(word, "DB") && ++i < args->count &&
+            bytes_to_int64(args->at(args->list, i), &destination.database)) {
             destination.is_named = true;
-        } else {
+        } else if (!bytes_equal_word(word, "REPLACE")) {
             return (struct destination){0};
         }
     }

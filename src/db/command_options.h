@@ -12,7 +12,6 @@
 /* The database that a MOVE or COPY writes to. */
 struct destination {
     bool is_named; /* False also for a malformed line, and for any other command. */
-    bool replaces; /* COPY ... REPLACE. */
     int64_t database;
 };
 

@@ -5,7 +5,6 @@
 
 #include "front/commands.h"
 
-struct call;
 struct resp_session;
 struct subscriber;
 
