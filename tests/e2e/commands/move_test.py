@@ -1,8 +1,10 @@
 #!/usr/bin/python3
 """MOVE and COPY between databases, among clients that contend for the key."""
-# takes: 4 s
+# takes: 11 s
 import concurrent.futures
+import itertools
 import json
+import os
 
 import e2e_path  # noqa: F401
 from harness import (QUORATE, STEADY_LEADERS, Dev, Error, Resp, case, contains, equal, expect,
@@ -16,6 +18,12 @@ def connect(node, database):
     client = Resp(dev.resp(node), WAIT_S)
     client.ok("SELECT", database)
     return client
+
+
+def create(*words):
+    code, _, err = run([QUORATE, "keyspace", "create", *words, "--shards", "2",
+                        "--http", f"127.0.0.1:{dev.http(1)}"])
+    equal(code, 0, err)
 
 
 @case("MOVE creates its target database, keeps the times of fields, and wakes a waiter there")
@@ -113,9 +121,7 @@ def taken_once():
 
 @case("a large collection moves whole, unless a value exceeds the limit of its new database")
 def large():
-    code, _, err = run([QUORATE, "keyspace", "create", "small", "--number", "9", "--shards", "2",
-                        "--value-size-max", "1024", "--http", f"127.0.0.1:{dev.http(1)}"])
-    equal(code, 0, err)
+    create("small", "--number", "9", "--value-size-max", "1024")
     elements = [b"%0100d" % number for number in range(3000)]
     with connect(1, 0) as source, connect(1, 1) as copies, connect(1, 9) as small:
         source.ok("RPUSH", "k", *elements, b"x" * 1025)
@@ -127,6 +133,38 @@ def large():
         equal([source.ok("MOVE", "k", 9), source.ok("EXISTS", "k")], [1, 0])
         equal(small.ok("LRANGE", "k", 0, -1), elements)
         equal(copies.ok("LRANGE", "k", 0, -2), elements)
+
+
+@case("a database at its quota takes no key, but gives keys away and stops no FLUSHALL")
+def full():
+    create("full", "--number", "10", "--quota", "1048576")
+    with connect(1, 10) as source, connect(1, 0) as target:
+        keys = itertools.count()
+        wait_until(lambda: "NOSPACE" in str(source.command("SET", next(keys), os.urandom(99999))),
+                   WAIT_S, "the quota is reached")
+        equal([source.ok("COPY", 0, "copied", "DB", 0, "REPLACE"), target.ok("STRLEN", "copied")],
+              [1, 99999])
+        contains(str(target.command("MOVE", "copied", 10)), "NOSPACE")
+        target.ok("DEL", 0)
+        equal(source.ok("MOVE", 0, 0), 1)
+        target.send(b"MULTI\r\nFLUSHALL\r\nSET k v\r\nEXEC\r\n")
+        equal([target.read() for _ in range(4)][-1], ["OK", "OK"])
+        equal(source.ok("DBSIZE"), 0)
+
+
+@case("WAIT counts the replicas of every database that a command has written")
+def waits():
+    create("single", "--number", "11", "--rf", "1")
+    with connect(1, 11) as writer:
+        writer.ok("SET", "waited", "v")
+    for database, words in (11, ("MOVE", "waited", 0)), (0, ("FLUSHALL",)):
+        with connect(1, database) as client:
+            client.ok(*words)
+            client.ok("SELECT", 0)
+            equal(client.ok("WAIT", 1, 100), 0, words[0])
+    with connect(1, 0) as client:
+        client.ok("MSET", *range(40))
+        equal(client.ok("WAIT", 2, 1000 * WAIT_S), 2)
 
 
 @case("a transaction, script or HTTP batch cannot reach another database")

@@ -119,6 +119,10 @@ static bool take_step(struct flushing *flushing, struct bytes answer)
         if (is_page && delete_page(flushing, answer)) {
             return true;
         }
+        if (flushing->request.request.op == flush_op()) {
+            written_note(&flushing->base.slot->resp->written, flushing->node->ctx,
+                         &flushing->request, CLUSTER_LEVEL_LINEARIZABLE);
+        }
         flushing->has_erased |= !is_page;
         flushing->done += flushing->cursor == 0;
     }

@@ -23,6 +23,20 @@ static const struct cluster_shard *shard_of(const struct node_context *ctx,
     return map != NULL ? cluster_map_shard(map, request->group) : NULL;
 }
 
+static uint64_t keyspace_bit(keyspace_id id)
+{
+    return id != KEYSPACE_NONE ? (uint64_t)1 << id % 64 : 0;
+}
+
+/* Whether the write ran as a transaction that may have other shards than the request's group. */
+static bool may_span_shards(const struct node_request *request)
+{
+    const struct key_spec *keys = &op_infos[request->request.op].keys;
+    return request->decided_in != 0 && (!key_spec_has_keys(keys) || key_spec_has_many(keys) ||
+                                        op_has(request->request.op, COMMAND_MAY_HAVE_SCRIPT) ||
+                                        request->destination != KEYSPACE_NONE);
+}
+
 void written_note(struct written *written,
                   const struct node_context *ctx,
                   const struct node_request *request,
@@ -41,7 +55,9 @@ void written_note(struct written *written,
         written->has_leaderless = true;
         return;
     }
-    /* A request that was split across shards has no single group, and counts as all shards. */
+    written->keyspaces |= request->flushes_all ? UINT64_MAX : keyspace_bit(request->destination);
+    written->keyspaces |= keyspace != NULL ? keyspace_bit(keyspace->id) : 0;
+    written->count = may_span_shards(request) ? WRITTEN_GROUPS_MAX : written->count;
     for (size_t i = 0; i < written->count; i++) {
         if (written->groups[i] == request->group) {
             return;
@@ -155,9 +171,8 @@ static void run(struct resp_task *base)
     advance_wait(LIST_ITEM(base, struct wait_task, base));
 }
 
-/* Chooses the shards that this connection has written to. If there were too many, or none, it
- * chooses all shards of the keyspace; without own writes, WAIT then covers other clients'
- * writes. */
+/* Chooses the shards that this connection has written to, or all shards of their keyspaces if the
+ * list is incomplete. Without own writes, WAIT covers other clients' in the selected keyspace. */
 static void take_groups(struct wait_task *task, const struct written *written)
 {
     const struct cluster_map *map = node_map(task->front->node->ctx);
@@ -166,8 +181,11 @@ static void take_groups(struct wait_task *task, const struct written *written)
     const size_t shard_count = is_all && map != NULL ? map->shard_count : 0;
     task->groups = heap_alloc((shard_count + WRITTEN_GROUPS_MAX) * sizeof *task->groups);
     for (size_t i = 0; i < shard_count; i++) {
-        if (map->shards[i].keyspace == task->keyspace) {
-            task->groups[task->group_count++] = map->shards[i].group;
+        const struct cluster_shard *shard = &map->shards[i];
+        if (written->count == 0 ? shard->keyspace == task->keyspace
+                                : (written->keyspaces & keyspace_bit(shard->keyspace)) != 0 &&
+                                      !cluster_shard_is_leaderless(map, shard)) {
+            task->groups[task->group_count++] = shard->group;
         }
     }
     for (size_t i = 0; i < written->count && !is_all; i++) {

@@ -10,6 +10,7 @@
 struct written {
     group_id groups[WRITTEN_GROUPS_MAX]; /* The Raft shards written to. */
     size_t count;                        /* If WRITTEN_GROUPS_MAX, there may be more. */
+    uint64_t keyspaces;                  /* Bit id % 64 of each Raft keyspace written to. */
     /* For leaderless writes: `sure` is the number of replicas, besides the first, that all of them
      * are known to have reached. */
     bool has_leaderless;

@@ -451,6 +451,7 @@ static void on_step(struct node_request *step, struct bytes reply)
     struct waiter *waiter = step->owner;
     struct node_request *request = waiter->request;
     request->group = step->group;
+    request->decided_in = step->decided_in;
     request->forwarded_to = step->forwarded_to;
     request->is_taking &= step->awaits_outcome == NULL;
     const bool has_failed = step->error != ERROR_NONE;

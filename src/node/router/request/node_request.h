@@ -27,8 +27,8 @@ enum dispatch_step {
 struct node_request {
     struct request request; /* In: its bytes are copied during router_submit (request_body.h). */
     uint32_t timeout_ms;    /* In: 0 = the node's default. */
-    group_id decided_in;    /* Out: the home shard of a transaction that has published messages. */
-    hlc_time decided_at;    /* Out: a timestamp by which that shard had the decision; else 0. */
+    group_id decided_in;    /* Out: the home shard, if it ran as a transaction; else 0. */
+    hlc_time decided_at;    /* Out, if that published: by when the home had decided; else 0. */
     /* In: called exactly once, maybe from within router_submit; `reply` (db/reply.h) is borrowed
      * during the call. */
     void (*done)(struct node_request *request, struct bytes reply);
