@@ -5,7 +5,8 @@
 import collections
 
 import e2e_path  # noqa: F401
-from harness import Serve, case, contains, equal, expect, main, new_directory, note, resp
+from harness import (QUORATE, Serve, case, contains, equal, expect, main, new_directory, note, resp,
+                     run)
 from helpers.archiver import Archiver, url_of
 from helpers.s3_mock import ROLE, error
 from helpers.s3_servers import Minio, MockS3
@@ -34,7 +35,7 @@ def _():
                 expect("conditional" not in archiver.process.stderr())
 
 
-@case("an archiver replaces a base that has been moved to a cold storage class")
+@case("an archiver replaces a base in a cold storage class, and --list offers none of its times")
 def _():
     with Serve(1, ONE_SHARD) as cluster, MockS3() as s3:
         cluster.start_all()
@@ -46,9 +47,14 @@ def _():
             error(403, "InvalidObjectState")
             if request.operation == "get" and "bases/00000001/" in request.key else None)
         contains(archiver.restore("latest", "--verify-only", code=1), "in a cold storage class")
+        equal(archiver.listing()["ranges"], [])
+        contains(run([QUORATE, "backup", archiver.destination, "--list"], env=archiver.env)[2],
+                 "in a cold storage class")
         with archiver:
             archiver.wait_for_message("bases/00000002 is complete")
             write_and_restore(cluster, archiver, 2)
+            (times,) = archiver.listing()["ranges"]
+            archiver.restore(times["from"], "--verify-only")
 
 
 @case("an archiver warns of a server that ignores conditions, and refuses one that fails them")

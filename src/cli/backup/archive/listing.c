@@ -1,8 +1,10 @@
 /* Implements `quorate backup DEST --list` for an archive: prints the restorable times, the base
  * backups, and the events (flushes and drops of keyspaces). Reads the catalog and the pages of
- * events, but no log segment. A span is a period that the log covers without a gap. */
+ * events, and on S3 probes the oldest base, but reads no log segment. A span is a period that the
+ * log covers without a gap. */
 #include "base/err.h"
 #include "base/os/heap.h"
+#include "cli/backup/archive/base_files.h"
 #include "cli/backup/archive/end.h"
 #include "cli/backup/archive/format/objects.h"
 #include "cli/backup/archive/inspect.h"
@@ -224,7 +226,7 @@ static void print_ranges(FILE *out, const json_t *listing, bool is_plain)
         }
     }
     if (json_array_size(ranges) == 0 && !is_plain) {
-        (void)fprintf(out, "no time can be restored yet: the first base is not complete\n");
+        (void)fprintf(out, "no time can be restored yet: no base is complete and readable\n");
     }
 }
 
@@ -310,11 +312,41 @@ static void add_retention(const struct cluster_client *client,
     }
 }
 
+/* Takes the bases that S3 has moved to a cold storage class out of the catalog in memory. Lifecycle
+ * rules go by age, so the search ends at the first full base that is not cold. */
+static void omit_cold_bases(const struct cluster_client *client, struct archive *archive)
+{
+    struct catalog *catalog = &archive->catalog;
+    json_t *known = json_object();
+    size_t count = 0;
+    for (; count < catalog->base_count; count++) {
+        if (!catalog->bases[count].is_full) {
+            continue;
+        }
+        if (base_files_stat(archive, catalog->bases[count].number, known) != Q_EGONE) {
+            break;
+        }
+        cluster_error(client, "warning: the times that need this object are left out: %s",
+                      archive->error);
+    }
+    json_decref(known);
+    if (count > 0) {
+        catalog->base_count -= count;
+        memmove(catalog->bases, catalog->bases + count,
+                catalog->base_count * sizeof *catalog->bases);
+    }
+}
+
 enum cli_exit archive_list(const struct cluster_client *client, struct archive *archive)
 {
     const struct catalog *catalog = &archive->catalog;
     struct event_list list = {.items = heap_alloc_raw(EVENTS_MAX * sizeof *list.items)};
     const int result = archive_read_events(archive, collect_event, &list);
+    char error[ARCHIVE_ERROR_SIZE];
+    memcpy(error, archive->error, sizeof error);
+    if (!object_store_is_directory(archive->store)) {
+        omit_cold_bases(client, archive);
+    }
     json_t *listing = json_pack("{so so s[] s[] s[] s[]}", "archive",
                                 json_sprintf("%016" PRIx64, catalog->archive_id), "cluster",
                                 json_sprintf("%016" PRIx64, catalog->cluster_id), "ranges", "gaps",
@@ -328,8 +360,6 @@ enum cli_exit archive_list(const struct cluster_client *client, struct archive *
     add_ranges(catalog, ranges, json_object_get(listing, "gaps"));
     add_bases(catalog, json_object_get(listing, "bases"));
     add_events(archive, &list, ranges, json_object_get(listing, "events"));
-    char error[ARCHIVE_ERROR_SIZE];
-    memcpy(error, archive->error, sizeof error);
     add_retention(client, archive, listing);
     if (client->output == CLI_JSON) {
         cluster_print_json(listing, client->out);
