@@ -2,6 +2,7 @@
 """`quorate backup --follow`: resuming, gaps, bases, retention, the listing and verification."""
 # takes: 60 s
 # time limit: 600 s
+import http.server
 import itertools
 import json
 import os
@@ -314,6 +315,40 @@ def cluster_faults():
                          f"has reached {archiver.listing()['ranges'][0]['to']}"):
                 contains(archiver.process.stderr(), part)
             archiver.backup("--verify")
+
+
+@case("an archiver waits until another cluster at its address says whether it is a successor")
+def busy_successor():
+    questions, is_busy = [], True
+
+    class OtherCluster(http.server.BaseHTTPRequestHandler):
+        def answer(self):
+            self.rfile.read(int(self.headers.get("Content-Length", 0)))
+            is_named = "Quorate-Cluster" in self.headers
+            questions.extend([self.path] * (not is_named))
+            body = b'{"cluster_id": "00000000000000aa", "nodes": []}'
+            self.send_response(421 if is_named else 503 if is_busy else 200)
+            self.send_header("Content-Length", str(len(body)))
+            self.end_headers()
+            self.wfile.write(body)
+
+        do_GET = do_POST = do_PUT = answer
+
+        def log_message(self, *ignored):
+            pass
+
+    with Serve(1, TWO_SHARDS) as cluster:
+        cluster.start_all()
+        with Archiver(url_of(cluster)) as archiver:
+            cluster.processes[1].kill()
+            with http.server.ThreadingHTTPServer(("127.0.0.1", cluster.http(1)),
+                                                 OtherCluster) as other:
+                threading.Thread(target=other.serve_forever, daemon=True).start()
+                archiver.wait(lambda: questions.count("/status") >= 6, "it asks again")
+                is_busy = False
+                equal(archiver.process.wait(LIMIT_S), 1)
+                contains(archiver.process.stderr(), "a new destination")
+                other.shutdown()
 
 
 @case("an archive follows a rolling upgrade", long_only=True)

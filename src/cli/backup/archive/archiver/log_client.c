@@ -18,13 +18,15 @@
 #define TIMEOUT_MS_MAX 300000
 
 /* Asks the node whether a recovery has made its cluster from ours. If so, sets `successor`, and
- * moves the locator there. `address` must not be the locator's own buffer. */
-static void find_successor(struct log_client *client, const char *address)
+ * moves the locator there. Returns false if the node cannot answer now. `address` must not be the
+ * locator's own buffer. */
+static bool find_successor(struct log_client *client, const char *address)
 {
     struct locator *locator = client->snapshots->client.locator;
     struct cluster_client node = cluster_client_at(&client->snapshots->client, address);
     node.locator = NULL; /* The request must name no cluster. */
-    json_t *status = cluster_fetch_members(&node, NULL);
+    json_t *status = NULL;
+    const int code = cluster_ask(&node, "GET", "/status", NULL, &status);
     const char *id = cluster_text(status, "cluster_id");
     if (cluster_succeeds(status, locator->cluster_id) &&
         manifest_read_hex(id, &client->successor)) {
@@ -32,6 +34,7 @@ static void find_successor(struct log_client *client, const char *address)
         client->refreshed_at_ms = 0;
     }
     json_decref(status);
+    return code > 0 && code < 500 && code != 429;
 }
 
 /* Fetches the member list again if that is due, keeping each node's timeout and retry state. */
@@ -47,7 +50,7 @@ static void update_nodes(struct log_client *client, bool is_urgent)
         if (!snapshot_client_refresh(client->snapshots)) {
             char address[ENDPOINT_SIZE];
             memcpy(address, client->snapshots->client.locator->address, sizeof address);
-            find_successor(client, address);
+            (void)find_successor(client, address); /* The next failure repeats it. */
         }
     }
     client->refreshed_at_ms = client->successor != 0 ? 0 : clock_monotonic_ms();
@@ -109,8 +112,8 @@ static struct http_answer send_to_node(struct log_client *client,
                            call.address, answer.status);
         }
         node->retry_at_ms = 0;
-        if (answer.status == STATUS_OTHER_CLUSTER) {
-            find_successor(client, call.address);
+        if (answer.status == STATUS_OTHER_CLUSTER && !find_successor(client, call.address)) {
+            answer.status = 503; /* No refusal yet: a survivor may be busy just after its start. */
         }
         return answer;
     }
