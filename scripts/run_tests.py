@@ -380,10 +380,10 @@ def setup_suites(suites, is_long):
         # The tests themselves are in networks that lead nowhere.
         yield Suite("build", "Node.js clients", [PYTHON, "tests/e2e/node_packages.py"],
                     judge_exit(), lane=Lane.FIRST)
-    if any(re.search("console|docker", suite.name) for suite in suites):
+    if any(re.search("console|docker|drill", suite.name) for suite in suites):
         yield Suite("build", "tools of the console", ["scripts/console.sh", "install", "dev"],
                     judge_exit(), lane=Lane.FIRST)
-    if any("applications_test.py" in suite.name for suite in suites):
+    if any(re.search("(applications|drill)_test", suite.name) for suite in suites):
         yield Suite("build", "Django", [PYTHON, "tests/e2e/helpers/django_package.py"],
                     judge_exit(), lane=Lane.FIRST)
 

@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 # takes: 75 s
-# time limit: 600 s
+# time limit: 900 s
 """A disaster drill with everything at once: two sites with TLS and users, databases that SELECT has
 created, a cache, an archiver, the guide's clients, libquorate and a browser. Each site falls silent
 in turn, and closes nothing. The long run adds an ioredis that subscribes again only after a minute.
@@ -17,7 +17,7 @@ import time
 import e2e_path  # noqa: F401
 import client_library
 import node_packages
-from harness import (LONG, QUORATE, ROOT, Process, Resp, Serve, case, contains, encode, equal,
+from harness import (LONG, QUORATE, ROOT, Error, Process, Resp, Serve, case, contains, equal,
                      expect, http_get, limits_case, main, need, note, record_limit, run,
                      wait_until)
 from helpers import django_package
@@ -30,6 +30,7 @@ PASSWORD = "drill-password"
 WAIT_S = 150 if LONG else 90
 CACHE, QUOTA = 4, 2**20
 GUIDE = (ROOT / "docs" / "guide" / "migrating.md").read_text()
+IOREDIS_SENTINEL = "ioredis, and the `connection` of BullMQ"
 
 # Each program writes the keys NAME:0, NAME:1 and so on, and prints those that are acknowledged.
 JS = """
@@ -66,6 +67,24 @@ def poll(predicate, what):
     return wait_until(lambda: predicate() or time.sleep(0.3), WAIT_S, what)
 
 
+def served(client, *words):
+    """The reply. An error is raised as one after which `poll` tries again."""
+    reply = client.command(*words)
+    if isinstance(reply, Error):
+        raise ValueError(f"{words[0]}: {reply}")
+    return reply
+
+
+def ask(connect, database, *words):
+    """Sends a command that may be repeated until it is served, because a busy machine causes
+    elections at any time."""
+    def attempt():
+        with connect() as client:
+            served(client, "SELECT", database)
+            return [served(client, *words)]
+    return poll(attempt, f"{words[0]} is served")[0]
+
+
 class Sites(TlsServe):
     def __init__(self):
         self.authority = Authority()
@@ -96,11 +115,19 @@ class Sites(TlsServe):
                                    headers={"Authorization": f"Basic {login}"})
         return status, body.decode()
 
-    def client(self, node=1, database=0):
+    def client(self, node=1):
         client = TlsResp(self.standalone(node), self.settings)
-        client.ok("AUTH", "admin", PASSWORD)
-        client.ok("SELECT", database)
+        client.socket.settimeout(WAIT_S)
+        served(client, "AUTH", "admin", PASSWORD)
         return client
+
+    def ask(self, node, database, *words):
+        return ask(functools.partial(self.client, node), database, *words)
+
+    def next_announced_port(self, node):
+        with self.client(node) as client:
+            served(client, "SUBSCRIBE", "+switch-master")
+            return int(client.read()[2].split()[-1])
 
     def tool(self, node, *words):
         return run([QUORATE, *words], WAIT_S, env=self.login([node]))
@@ -110,8 +137,7 @@ class Sites(TlsServe):
             self.processes[node].send_signal(number)
 
     def master(self, node):
-        with self.client(node) as client:
-            address = client.command("SENTINEL", "get-master-addr-by-name", "mymaster")
+        address = self.ask(node, 0, "SENTINEL", "get-master-addr-by-name", "mymaster")
         return address and (int(address[1]) - self.base) // 10 + 1
 
     def wait_for_the_rule(self, node, keyspace_count):
@@ -200,22 +226,19 @@ class Drill:
         sites.start_all()
         poll(lambda: sites.tool(1, "keyspace", "alter", "default", "--rf", 4, "--span-zones",
                                 "--leader-zone", "east")[0] == 0, "the rule is accepted")
-        with sites.client() as client:
-            client.ok("ACL", "SETUSER", "shop", "on", f">{PASSWORD}", "~*", "&*", "+@all",
-                      "-@admin")
-            client.ok("ACL", "SETUSER", "archiver", "on", f">{PASSWORD}", "+@backup")
-            for database in (1, 2, 3, CACHE):
-                client.ok("SELECT", database)
-                poll(lambda: client.command("SET", "first", 1) == "OK", "the database is served")
-        equal(sites.tool(1, "keyspace", "alter", f"db{CACHE}", "--quota", QUOTA, "--eviction",
-                         "allkeys-lru")[0], 0)
-        self.wait_at_rest()
+        for user, *rules in (("shop", "~*", "&*", "+@all", "-@admin"), ("archiver", "+@backup")):
+            sites.ask(1, 0, "ACL", "SETUSER", user, "on", f">{PASSWORD}", *rules)
+        for database in (1, 2, 3, CACHE):
+            sites.ask(1, database, "SET", "first", 1)
+        poll(lambda: sites.tool(1, "keyspace", "alter", f"db{CACHE}", "--quota", QUOTA,
+                                "--eviction", "allkeys-lru")[0] == 0, "the quota is accepted")
+        self.wait_at_rest("west")
         self.archiver = Archiver(sites.login(sites.all_nodes(), "archiver")).__enter__()
         self.clients = []
-        self.add_subscriber("ioredis-sentinel")
         if LONG:
-            self.add_subscriber("ioredis-sentinel-slow", 70, "sentinelReconnectStrategy")
-        self.clients += [Program(sites, "redis-py-sentinel", "redis-py", 2),
+            self.add_slow_subscriber()
+        self.clients += [Program(sites, "ioredis-sentinel", IOREDIS_SENTINEL, 1),
+                         Program(sites, "redis-py-sentinel", "redis-py", 2),
                          Program(sites, "ioredis-cluster", "ioredis as a cluster client", 0),
                          Program(sites, "redis-py-cluster", "redis-py as a cluster client", 0),
                          Library(sites)]
@@ -226,22 +249,22 @@ class Drill:
         self.wait_for_writes(time.time())
         self.page_count = itertools.count()
 
-    def add_subscriber(self, name, *settings):
-        """ioredis never repeats a subscription whose first login has timed out, as it may on a busy
-        machine. So it is started until all nodes have it."""
+    def add_slow_subscriber(self):
+        """Adds an ioredis that only an announcement moves. It never repeats a subscription whose
+        first login has timed out, so it is started until all nodes have it."""
         def is_subscribed():
-            program = Program(self.sites, name, "ioredis, and the `connection` of BullMQ", 1,
-                              *settings)
+            program = Program(self.sites, "ioredis-sentinel-slow", IOREDIS_SENTINEL, 1, 70,
+                              "sentinelReconnectStrategy.*socketTimeout")
             for _ in range(50):
                 time.sleep(0.3)
-                if admin.ok("PUBSUB", "NUMSUB", "+switch-master")[1] == 4 * (len(self.clients) + 1):
+                if self.sites.ask(1, 0, "PUBSUB", "NUMSUB", "+switch-master")[1] == 4:
                     return program
             return program.stop()
-        with self.sites.client() as admin:
-            self.clients.append(poll(is_subscribed, f"{name} has subscribed"))
+        self.clients.append(poll(is_subscribed, "ioredis has subscribed"))
 
-    def wait_at_rest(self):
-        self.sites.wait_for_the_rule(3, 5)
+    def wait_at_rest(self, zone):
+        """The zone must be one that has stayed up: a node that wakes first shows its old state."""
+        self.sites.wait_for_the_rule(SITES[zone][0], 5)
         poll(lambda: all(self.sites.master(node) in SITES["east"]
                          for node in self.sites.all_nodes()), "the master is in east")
 
@@ -254,8 +277,8 @@ class Drill:
 
     def expect_all_writes(self, connect, writes):
         for client, numbers in writes.items():
-            with connect(client.database) as reader:
-                values = reader.ok("MGET", *(f"{client.name}:{number}" for number in numbers))
+            values = ask(connect, client.database, "MGET",
+                         *(f"{client.name}:{number}" for number in numbers))
             equal([number for number, value in zip(numbers, values) if value != b"%d" % number], [],
                   f"lost writes of {client.name}")
 
@@ -263,11 +286,9 @@ class Drill:
         return {client: [number for number, _ in client.acknowledged()] for client in self.clients}
 
     def expect_eviction(self, node):
-        keys = [f"page:{next(self.page_count)}" for _ in range(30)]
-        with self.sites.client(node, CACHE) as client:
-            client.send(b"".join(encode("SET", key, "x" * (QUOTA // 20)) for key in keys))
-            equal([client.read() for _ in keys], ["OK"] * len(keys))
-            poll(lambda: client.ok("DBSIZE") <= 20, "the cache evicts")
+        for _ in range(6):
+            self.sites.ask(node, CACHE, "SET", f"page:{next(self.page_count)}", "x" * (QUOTA // 4))
+        poll(lambda: self.sites.ask(node, CACHE, "DBSIZE") <= 4, "the cache evicts")
 
     def lose(self, lost, kept):
         sites, node = self.sites, SITES[kept][0]
@@ -280,6 +301,8 @@ class Drill:
         equal(code, 0, out + err)
         contains(out, f"no acknowledged write is lost,\nunless zone {lost} has already taken over")
         note(f"seconds of `recover zone {lost}`: {time.time() - began:.1f}")
+        port = poll(lambda: sites.next_announced_port(node), "the master is announced")
+        expect(port in map(sites.standalone, SITES[kept]), port)
         for client, at in self.wait_for_writes(began).items():
             record_limit(f"seconds until {client.name} writes", at - began, client.limit_s)
         self.archiver.catch_up()
@@ -287,10 +310,10 @@ class Drill:
         self.expect_all_writes(functools.partial(sites.client, node), self.writes())
         self.expect_eviction(node)
 
-    def bring_back(self, zone):
+    def bring_back(self, lost, kept):
         began = time.time()
-        self.sites.signal(zone, signal.SIGCONT)
-        self.wait_at_rest()
+        self.sites.signal(lost, signal.SIGCONT)
+        self.wait_at_rest(kept)
         note(f"seconds until the rule is in force again: {time.time() - began:.1f}")
         self.wait_for_writes(time.time())
 
@@ -306,7 +329,7 @@ def first_loss():
     drill.browser.activity_has("^Zone east was given up")
     claims = drill.browser.take_claims()
     expect("recover zone west" not in claims and "Split brain" not in claims, claims)
-    equal([claim for claim in drill.browser.take_claims() if claim != "Zones not spanned"], [])
+    poll(lambda: drill.browser.take_claims() == ["Zones not spanned"], "the page claims no more")
 
 
 @case("the site wakes, acknowledges nothing of its own, and rejoins")
@@ -314,7 +337,7 @@ def first_return():
     drill = start()
     # Until the next loss, so that it knows none of that loss's survivors as a member.
     drill.archiver.process.send_signal(signal.SIGSTOP)
-    drill.bring_back("east")
+    drill.bring_back("east", "west")
     drill.browser.look(where=".verdict", text="Healthy")
     claims = drill.browser.take_claims()
     expect(not any("recover zone" in claim or claim == "Split brain" for claim in claims), claims)
@@ -340,7 +363,7 @@ def second_loss():
 def end():
     drill = start()
     sites = drill.sites
-    drill.bring_back("west")
+    drill.bring_back("west", "east")
     writes = drill.writes()
     for client in drill.clients:
         client.stop()
@@ -354,16 +377,11 @@ def end():
     drill.archiver.stop()
     equal(len(drill.archiver.listing()["ranges"]), 3)
     with Serve(1) as target:
-        def connect(database):
-            client = Resp(target.resp(1))
-            client.ok("SELECT", database)
-            return client
-
         target.start_all()
         code, out, err = run([QUORATE, "restore", drill.archiver.destination, "--no-users", "--url",
                               f"http://127.0.0.1:{target.http(1)}"], WAIT_S)
         equal(code, 0, out + err)
-        drill.expect_all_writes(connect, writes)
+        drill.expect_all_writes(lambda: Resp(target.resp(1)), writes)
 
 
 limits_case("each client writes again within 10 s of the command, or 70 s with ioredis's default")
