@@ -3,6 +3,7 @@
 """`quorate recover zone` on two nodes in each of two zones, with TLS and users. The cases build on
 each other."""
 import base64
+import contextlib
 import functools
 import json
 import select
@@ -14,6 +15,7 @@ import e2e_path  # noqa: F401
 from harness import (QUORATE, Error, Serve, case, contains, equal, expect, free_base_port, http_get,
                      main, resp, run, wait_until)
 from helpers.archiver import Archiver, url_of
+from helpers.peer_proxy import Proxy
 from helpers.tls_harness import Authority, TlsServe, context
 
 EAST, WEST = (1, 2), (3, 4)
@@ -323,6 +325,31 @@ def cells():
             contains(archiver.process.stderr(), "was recovered as")
             contains(archiver.restore(archiver.catch_up(), "--verify-only"), "of 2 keys")
             contains(archiver.restore(before, "--verify-only"), "of 1 key")
+
+
+@case("a node that was admitted just before the loss, but never invited, starts over by itself")
+def newcomer():
+    with Serve(2, ["--shards", 1, "--replication", 2], free_base_port(4)) as nodes:
+        def quorate(*words):
+            return run([QUORATE, *words], WAIT_S, env=url_of(nodes))
+
+        nodes.start(1, zone="east")
+        nodes.start(2, zone="west")
+        nodes.wait_ready()
+        wait_until(lambda: quorate("keyspace", "alter", "default", "--span-zones")[0] == 0, WAIT_S,
+                   "the rule is accepted")
+        wait_until(lambda: nodes.status(1)["span_zones"][0]["in_force"], WAIT_S, "it is in force")
+        # Nothing listens at the advertised address until the failover is over.
+        nodes.start(3, zone="east", cluster=None, join=f"127.0.0.1:{nodes.peer(1)}",
+                    advertise=f"127.0.0.1:{nodes.peer(4)}")
+        wait_until(lambda: len(nodes.status(1)["nodes"]) == 3, WAIT_S, "it is admitted")
+        nodes.processes[2].kill()
+        code, out, err = quorate("recover", "zone", "west")
+        expect(code == 0 and "was joining, and will start over" in out, out + err)
+        equal(resp(nodes.resp(1), "SET", "key", "value"), "OK")
+        with contextlib.closing(Proxy(nodes.peer(4), nodes.peer(3))):
+            wait_until(lambda: (nodes.status(3)["self"] or 0) > 3, WAIT_S, "it has a new number")
+            wait_until(lambda: resp(nodes.resp(3), "GET", "key") == b"value", WAIT_S, "it serves")
 
 
 if __name__ == "__main__":
