@@ -101,12 +101,13 @@ static void add_witnesses(struct chains *chains,
             (uint32_t)min_nonzero(seen->first_ended_stamp, link->record.ended_stamp);
         seen->last_sent_stamp = (uint32_t)max_u64(seen->last_sent_stamp, link->record.sent_stamp);
         /* A repeat's reply may be a stored one, whose tokens are long gone. */
-        if (link->record.command.repeats == 0) {
-            witness.next = chains->first_witnesses[token];
-            ARRAY_RESERVE(chains->witnesses, chains->witness_count, chains->witness_capacity, 256);
-            chains->witnesses[chains->witness_count++] = witness;
-            chains->first_witnesses[token] = (uint32_t)chains->witness_count;
+        if (link->record.command.repeats != 0) {
+            continue;
         }
+        witness.next = chains->first_witnesses[token];
+        ARRAY_RESERVE(chains->witnesses, chains->witness_count, chains->witness_capacity, 256);
+        chains->witnesses[chains->witness_count++] = witness;
+        chains->first_witnesses[token] = (uint32_t)chains->witness_count;
     }
 }
 

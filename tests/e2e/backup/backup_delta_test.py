@@ -165,20 +165,21 @@ def reshard():
         equal(scene.after(last)["fetched"], 0)
 
 
-@case("a backup of the previous release serves as --since, and its tool reads the deltas")
+@case("a backup of the previous release serves as --since, whose tool reads until finalizing")
 def previous_release():
     with Scene(is_released=True) as scene:
         scene.fill(range(1000), 300, "k")
         old = {"directory": new_directory() / "old"}
         scene.quorate("backup", old["directory"], program=released.program())
         scene.fill(range(10), 300, "k")
-        for step in (lambda: None, lambda: scene.upgrade(1),
-                     lambda: scene.quorate("upgrade", "finalize")):
+        for step, reader in ((lambda: None, released.program()),
+                             (lambda: scene.upgrade(1), released.program()),
+                             (lambda: scene.quorate("upgrade", "finalize"), QUORATE)):
             step()
             new = scene.after(old)
             expect(new["fetched"] < new["reused"] / 3, new)
             equal(delta_count(new), 1)
-            scene.quorate("restore", new["directory"], "--verify-only", program=released.program())
+            scene.quorate("restore", new["directory"], "--verify-only", program=reader)
 
 
 def key_flags():

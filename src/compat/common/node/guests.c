@@ -30,6 +30,23 @@ static enum fitness fitness_of(const struct control *control,
     return node_is_alive(control, id) ? ALIVE : node_may_answer(control, id) ? CONNECTED : UNFIT;
 }
 
+/* Adds those of `other` that have this fitness, until the shard has its copies. */
+static void invite(const struct control *control,
+                   const struct cluster_members *other,
+                   const struct cluster_shard *shard,
+                   enum fitness fitness,
+                   struct cluster_command *command)
+{
+    struct cluster_members *target = &command->members;
+    for (size_t k = 0; k < other->count && target->count < copies_wanted(control->ctx); k++) {
+        const node_id id = other->nodes[k];
+        if (!cluster_members_have(target, id) && fitness_of(control, shard, id) == fitness) {
+            target->nodes[target->count++] = id;
+            command->marked.nodes[command->marked.count++] = id;
+        }
+    }
+}
+
 void guests_choose(const struct control *control,
                    const struct cluster_members *partitions,
                    size_t count,
@@ -37,21 +54,11 @@ void guests_choose(const struct control *control,
                    const struct cluster_shard *shard,
                    struct cluster_command *command)
 {
-    const size_t wanted = copies_wanted(control->ctx);
-    struct cluster_members *target = &command->members;
-    *target = partitions[index];
-    command->has_marked = wanted > 0;
+    command->members = partitions[index];
+    command->has_marked = copies_wanted(control->ctx) > 0;
     for (enum fitness fitness = HAS_COPY; fitness > UNFIT; fitness--) {
         for (size_t i = 1; i < count; i++) {
-            const struct cluster_members *other = &partitions[(index + i) % count];
-            for (size_t k = 0; k < other->count && target->count < wanted; k++) {
-                const node_id id = other->nodes[k];
-                if (!cluster_members_have(target, id) &&
-                    fitness_of(control, shard, id) == fitness) {
-                    target->nodes[target->count++] = id;
-                    command->marked.nodes[command->marked.count++] = id;
-                }
-            }
+            invite(control, &partitions[(index + i) % count], shard, fitness, command);
         }
     }
 }

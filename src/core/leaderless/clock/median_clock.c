@@ -281,7 +281,7 @@ static void follow_cluster_time(struct median_clock *clock,
     const bool is_behind = clock->offset_ms < view->cluster_offset_ms - LEAD_UNIT_MS / 2;
     const bool is_ahead =
         view->peers_follow_stamps && clock->phase == MEDIAN_FOLLOWING &&
-        clock->offset_ms > view->cluster_offset_ms + (int64_t)lead_ms + 2 * LEAD_UNIT_MS;
+        clock->offset_ms > view->cluster_offset_ms + (int64_t)lead_ms + (int64_t)2 * LEAD_UNIT_MS;
     if (!view->is_cluster_confirmed || (!is_behind && !is_ahead && lead_ms == clock->lead_ms)) {
         clock->off_since_ms = 0;
         return;

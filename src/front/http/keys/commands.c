@@ -208,6 +208,12 @@ static int measure_reply(struct bytes output, size_t *out_size)
     return result;
 }
 
+static int64_t *with_room(int64_t *counts, size_t count, size_t *capacity)
+{
+    ARRAY_RESERVE(counts, count, *capacity, 8);
+    return counts;
+}
+
 /* `reply` has been validated by measure_reply. */
 static void print_reply(struct buf *out, struct bytes reply)
 {
@@ -220,7 +226,7 @@ static void print_reply(struct buf *out, struct bytes reply)
         Q_CHECK(result == Q_OK);
         print_item(out, &item);
         if (item.type == RESP_TYPE_ARRAY && item.number > 0) {
-            ARRAY_RESERVE(left, depth, capacity, 8);
+            left = with_room(left, depth, &capacity);
             left[depth++] = item.number;
             continue;
         }

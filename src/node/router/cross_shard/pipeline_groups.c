@@ -96,8 +96,8 @@ static bool pays_as_commands(const struct node_context *ctx, const struct node_r
         if (next == NULL || (commits >= COMMITS_TO_GROUP && !is_shown)) {
             break;
         }
-        const uint64_t bit = hash_bytes(last->request.args[0]) % (64 * 128);
-        const uint64_t wanted = hash_bytes(next->request.args[0]) % (64 * 128);
+        const uint64_t bit = hash_bytes(last->request.args[0]) % (8 * sizeof shown);
+        const uint64_t wanted = hash_bytes(next->request.args[0]) % (8 * sizeof shown);
         shown[bit / 64] |= (uint64_t)is_shown << bit % 64;
         if ((shown[wanted / 64] >> wanted % 64 & 1) != 0) {
             next->order.starts_alone = true;

@@ -193,7 +193,7 @@ TEST(a_node_learns_of_a_dropped_publication_though_nothing_follows_it)
         scene->tag = publishes ? PUBLICATION_TAG : 0;
         scene->deaf = 3;
         (void)send_sized(scene, 8);
-        world_run_for(&scene->world, 3 * BROADCAST_KEEP_MS);
+        world_run_for(&scene->world, (uint64_t)3 * BROADCAST_KEEP_MS);
         scene->deaf = NODE_NONE;
         world_run_for(&scene->world, 1100);
         EXPECT((scene->inboxes[3].notices > 0) == publishes && scene->inboxes[3].count == 0);
@@ -239,7 +239,7 @@ TEST(a_sender_that_was_cut_off_has_missed_none_of_its_own_publications)
     (void)wait_for(scene, send_sized(scene, 8));
     scene->deaf = 1;
     broadcasts_peer_lost(scene->world.places[2].node->links, 1);
-    world_run_for(&scene->world, 2 * BROADCAST_KEEP_MS);
+    world_run_for(&scene->world, (uint64_t)2 * BROADCAST_KEEP_MS);
     scene->deaf = NODE_NONE;
     world_run_for(&scene->world, 2000);
     EXPECT(scene->inboxes[1].notices == 0 && scene->inboxes[3].notices == 0);
@@ -269,7 +269,7 @@ TEST(a_node_that_returns_to_an_idle_sender_learns_of_a_dropped_publication)
     world_crash(&scene->world, 3, SIZE_MAX);
     (void)wait_for(scene, send_sized(scene, 8));
     world_crash(&scene->world, 2, SIZE_MAX);
-    world_run_for(&scene->world, 3 * BROADCAST_KEEP_MS);
+    world_run_for(&scene->world, (uint64_t)3 * BROADCAST_KEEP_MS);
     world_start(&scene->world, 3);
     listen_at(scene, 3);
     world_run_for(&scene->world, 1000);

@@ -61,7 +61,7 @@ TEST(a_write_that_waits_for_a_slow_disk_at_either_node_is_not_lost)
             world.places[id].disk_holds = (id == at) == is_forwarder_slow;
         }
         ask_to_set(at);
-        root_run_for(&world, 2 * world.options.election_max_ms);
+        root_run_for(&world, (uint64_t)2 * world.options.election_max_ms);
         REQUIRE(answer.count == 0);
         for (node_id id = 1; id <= 4; id++) {
             world.places[id].disk_holds = false;

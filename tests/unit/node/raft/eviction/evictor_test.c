@@ -221,7 +221,7 @@ static uint64_t hot_keys_after_failover(enum eviction_policy policy, uint16_t sh
 {
     const struct load tenth = {40 * KIB, 1000, .writer_count = 4};
     open_cache(3, shards, policy, 400 * KIB);
-    (void)cache_write(&cache, (struct load){20 * 1000, 1000, .writer_count = 1, .prefix = "hot"});
+    (void)cache_write(&cache, (struct load){20000, 1000, .writer_count = 1, .prefix = "hot"});
     for (size_t round = 0; round < rounds; round++) {
         (void)cache_write(&cache, tenth);
         root_run_for(&cache.world, 1000);
