@@ -196,7 +196,7 @@ hlc_time move_step_shared_time(const struct move_step *step, const struct life_v
         }
         for (size_t k = 0; k < replicas->count && report != NULL; k++) {
             const hlc_time time = vector_time(&report->applied, replicas->nodes[k]);
-            if (time < shared && !life_view_is_lost(view, replicas->nodes[k])) {
+            if (time < shared && !life_view_is_wiped(view, replicas->nodes[k])) {
                 shared = time;
             }
         }

@@ -65,8 +65,9 @@ bool move_step_have_drained(const struct move_step *step, const struct life_view
 /* Whether ending a drain would leave a replica with too many departed origins in its vector
  * (departed.h). */
 bool move_step_needs_room(const struct move_step *step, const struct life_view *view);
-/* The time up to which the replicas that are not lost have each other's writes; 0 = unknown. The
- * goal of a drain must have been reached. */
+/* The time up to which the replicas that are not lost have the writes of all that are not wiped;
+ * 0 = unknown. A lost one may still return with later writes, so a move that needs a higher floor
+ * waits for that, or for its replacement. The goal of a drain must have been reached. */
 hlc_time move_step_shared_time(const struct move_step *step, const struct life_view *view);
 /* Asserts the invariants. */
 void move_step_check(const struct move_step *step);

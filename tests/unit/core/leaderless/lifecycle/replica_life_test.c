@@ -133,3 +133,16 @@ TEST(a_scan_that_began_before_a_loss_does_not_count_for_the_resync)
     step(fetched);
     EXPECT(step(idle).saves && replica_life_may_purge(&life, &view));
 }
+
+/* Node 2 may have writes after the time 10, and may return before a move replaces it. */
+TEST(a_floor_passes_no_silent_replica_unless_its_directory_is_lost)
+{
+    begin(true);
+    struct move_step move = {.version = 1, .count = 1, .has_goal = true};
+    move.reports[0] = (struct move_report){
+        .node = 1, .map_version = 1, .applied = {.count = 2, .entries = {{50, 1}, {10, 2}}}};
+    view.lost = 1U << 1;
+    EXPECT(move_step_shared_time(&move, &view) == 10);
+    view.wiped = 1U << 1;
+    EXPECT(move_step_shared_time(&move, &view) == 50);
+}
