@@ -8,7 +8,7 @@
 #include "sim/dialect/hosts.h"
 
 /* A replica that is being filled, or that has passed its data to others, may be deleted. */
-static struct kept_version read_version(const struct testbed *bed, node_id place, uint32_t key)
+static struct kept_version read_version(struct testbed *bed, node_id place, uint32_t key)
 {
     const struct node *node = testnet_node(&bed->testnet, place);
     struct buf name = {0};
@@ -25,7 +25,12 @@ static struct kept_version read_version(const struct testbed *bed, node_id place
         (void)losses_read_stored(bed, node, key, &version.value); /* Absent stays absent. */
     }
     buf_deinit(&name);
-    return version;
+    if (version.value == ORDER_ABSENT) {
+        return version;
+    }
+    struct kept_version *first = &bed->kept.first_read[version.value % ORDER_OPS_MAX];
+    *first = first->value == version.value ? *first : version;
+    return *first;
 }
 
 static void keep_newer(struct kept_version *kept, struct kept_version version)

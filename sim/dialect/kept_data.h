@@ -4,7 +4,8 @@
  * before a disk is destroyed. For each key it remembers the newest version, which the converged
  * cluster then *owes*: it must hold that version or a later one. Only the destruction of a disk
  * lowers that debt, to the newest version on the other disks. So no removal excuses a lost write or
- * an undone deletion.
+ * an undone deletion. A value keeps the stamp with which it was first read, so that storing it
+ * again under a later one does not pass for a later write.
  */
 #ifndef Q_SIM_DIALECT_KEPT_DATA_H
 #define Q_SIM_DIALECT_KEPT_DATA_H
@@ -24,6 +25,7 @@ struct kept_version {
 struct kept_data {
     struct kept_version disks[SIM_NODES_MAX + 1][ROUND_KEYS]; /* By host, as last read. */
     struct kept_version owed[ROUND_KEYS];
+    struct kept_version first_read[ORDER_OPS_MAX]; /* By value, modulo the length. */
 };
 
 /* Reads the key on all hosts that run. */
