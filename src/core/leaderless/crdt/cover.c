@@ -208,7 +208,7 @@ bool cover_apply(const struct crdt *held,
                  struct crdt_entry *entry)
 {
     if (entry->kind == CRDT_ENTRY_COVER) {
-        return entry->dot.hlc > stable || is_needed(held, news, entry);
+        return crdt_arrival(entry).hlc > stable || is_needed(held, news, entry);
     }
     if (entry->kind == CRDT_ENTRY_TEXT || entry->kind == CRDT_ENTRY_HISTORY || entry->is_gone) {
         return true;

@@ -38,7 +38,8 @@
  *
  * BYTES, little endian
  *   floor 8, count 1, and as many dots (origin 4, hlc 8): `seen`
- *   entries, ascending by kind and name: kind 1 (bit 7: gone) | origin 4 | hlc 8 | then
+ *   entries, ascending by kind and name: kind 1 (bit 7: gone) | origin 4 | hlc 8 | with bit 4 of
+ *   the kind, `adopted`: origin 4, hlc 8 | then
  *     text    expires 8, size 4, value; with bit 5 of the kind, the stamp of
  *             a retried write follows: origin 4, hlc 8
  *     count   since 8, sum 8, replaced 8, replaced sum 8; its name is its origin; bit 6 of the
@@ -85,6 +86,9 @@ struct crdt_entry {
     bool follows_sibling; /* Count: it expires with a sibling. */
     bool spares_siblings; /* Cover. */
     struct dot dot;
+    /* The write that took the entry from a removed node (late_delta.h), if any; since cluster
+     * version 8. Version vectors and the stable time apply to it, and `dot` orders the entry. */
+    struct dot adopted;
     struct bytes name; /* Member, field. */
     /* Sibling: the write that created it; `dot` may be the write that replaced it. Cover: voids the
      * writes of born.origin after born.hlc, up to `replaced`. Text: version.stamp. */
@@ -100,6 +104,12 @@ struct crdt_entry {
     /* Count: `since` in the time by which keys expire, if timestamps were ahead of that; else 0. */
     hlc_time began;
 };
+
+/* The write with which an entry reaches the replicas. */
+static inline struct dot crdt_arrival(const struct crdt_entry *entry)
+{
+    return entry->adopted.hlc != 0 ? entry->adopted : entry->dot;
+}
 
 /* A decoded view of a CRDT value. Empty bytes decode to a value without entries. */
 struct crdt {

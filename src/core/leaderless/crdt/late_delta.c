@@ -9,23 +9,12 @@ static bool has_same_name(const struct crdt_entry *a, const struct crdt_entry *b
            a->spares_siblings == b->spares_siblings;
 }
 
-static void postdate(struct crdt_entry *entry, hlc_time time)
-{
-    if (entry->kind == CRDT_ENTRY_TEXT && entry->born.hlc == 0) {
-        entry->born = entry->dot; /* A text is still ordered by its stamp. */
-    }
-    if (entry->kind == CRDT_ENTRY_COUNTER && entry->replaced >= entry->dot.hlc) {
-        entry->replaced = time; /* The count stays void. */
-    }
-    entry->dot.hlc = time;
-}
-
-bool late_delta_write(const struct late_delta *delta,
+bool late_delta_write(struct dot dot,
                       const struct crdt *held,
                       const struct crdt *merged,
                       struct writer *w)
 {
-    crdt_write_head(w, delta->dot);
+    crdt_write_head(w, dot);
     const size_t head_size = writer_size(w);
     struct reader olds = reader_of(held->bytes);
     struct reader news = reader_of(merged->bytes);
@@ -35,10 +24,8 @@ bool late_delta_write(const struct late_delta *delta,
     while (crdt_next(&news, &entry)) {
         const bool is_held = has_old && has_same_name(&old, &entry);
         const bool is_new = !is_held || dot_compare(old.dot, entry.dot) != 0;
-        if (is_new && vector_covers(delta->applied, entry.dot) && entry.dot.hlc <= delta->low) {
-            postdate(&entry, delta->low + 1);
-        }
         if (is_new || old.is_gone != entry.is_gone || old.replaced != entry.replaced) {
+            entry.adopted = dot;
             crdt_write(w, &entry);
         }
         has_old = is_held ? crdt_next(&olds, &old) : has_old;

@@ -92,7 +92,8 @@ void handover_answer_offer(struct control *control,
     const struct node_context *ctx = control->ctx;
     const struct cluster_map *map = ctx->view.map;
     *out_answer = (struct handover_answer){.number = offer->number, .verdict = HANDOVER_GO_ON};
-    if (!ctx->booted || ctx->is_leaving || ctx->has_split_brain) {
+    if (!ctx->booted || ctx->is_leaving || ctx->has_split_brain ||
+        !node_has_version(ctx, CLUSTER_VERSION_8)) {
         return;
     }
     const bool is_awaited = cluster_map_awaited(map, offer->source.nonce) != NULL;

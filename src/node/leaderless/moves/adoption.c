@@ -1,7 +1,6 @@
 #include "node/leaderless/moves/adoption.h"
 
 #include "core/leaderless/crdt/late_delta.h"
-#include "core/leaderless/empty_copy.h"
 #include "db/machine/versions.h"
 #include "node/groups/disk_admission.h"
 #include "node/leaderless/private.h"
@@ -23,12 +22,7 @@ static bool copy_plain(const struct leaderless_record *held,
                                            .is_tombstone = is_gone,
                                            .expires = is_gone ? 0 : late->version.expires};
     out_record->value = is_gone ? bytes_of(NULL, 0) : late->value;
-    const bool is_new = dot_compare(out_record->version.stamp, version_stamp(&held->version)) > 0;
-    /* So would a live one while timestamps are ahead of its expiry. It becomes a new write. */
-    if (version_is_empty_copy(&out_record->version)) {
-        out_record->version.stamp = (struct dot){0};
-    }
-    return is_new;
+    return dot_compare(out_record->version.stamp, version_stamp(&held->version)) > 0;
 }
 
 static bool copy_merged(struct leaderless_replica *replica,
@@ -44,11 +38,8 @@ static bool copy_merged(struct leaderless_replica *replica,
         writer_into(&scratch->merged, CRDT_HEAD_MAX + old.bytes.size + news.bytes.size);
     crdt_merge(&old, &news, &(struct vector){0}, 0, &w);
     const struct crdt merged = read_sound(written_bytes(&scratch->merged, &w));
-    const struct holders holders = leaderless_holders(replica->shards, replica->group);
-    const struct late_delta delta = {dot, &replica->core.applied,
-                                     leaderless_low(&replica->core, &holders)};
-    w = writer_into(&scratch->delta, CRDT_HEAD_MAX + merged.bytes.size);
-    const bool has_news = late_delta_write(&delta, &old, &merged, &w);
+    w = writer_into(&scratch->delta, CRDT_HEAD_MAX + 2 * merged.bytes.size);
+    const bool has_news = late_delta_write(dot, &old, &merged, &w);
     out_record->is_merged = true;
     out_record->version.dot = dot;
     out_record->value = written_bytes(&scratch->delta, &w);
@@ -76,7 +67,9 @@ hlc_time adoption_take(struct leaderless_replica *replica, const struct leaderle
     }
     struct leaderless_record record = {.key = late->key};
     const hlc_time now = leaderless_clock_expiry_at(shards, dot.hlc);
-    const bool is_new = late->is_merged || stored.record.is_merged
+    /* While timestamps are ahead of its expiry, a live plain copy would pass for an empty one. */
+    const bool seems_expired = late->version.expires > now && late->version.expires < dot.hlc;
+    const bool is_new = late->is_merged || stored.record.is_merged || seems_expired
                             ? copy_merged(replica, &stored.record, late, dot, &record)
                             : copy_plain(&stored.record, late, dot, now, &record);
     const hlc_time held = stored.record.version.dot.hlc;

@@ -559,3 +559,56 @@ TEST(texts_are_ordered_as_plain_versions_are)
         EXPECT(version_compare(&text, &newest) == 0);
     }
 }
+
+TEST(adopted_entries_of_each_kind_are_read_back_and_truncated_ones_refused)
+{
+    struct prng prng;
+    prng_init(&prng, 1);
+    for (int round = 0; round < 500; round++) {
+        const struct crdt_entry entry = {
+            .kind = (enum crdt_entry_kind)prng_between(&prng, CRDT_ENTRY_TEXT, CRDT_ENTRY_COVER),
+            .dot = {prng_next(&prng) | 1, 1},
+            .adopted = {prng_next(&prng) | 1, (origin_id)prng_next(&prng)},
+            .born = {prng_below(&prng, 2), 1},
+            .began = round % 2 == 0 ? 0 : prng_below(&prng, 2)};
+        if (entry.began != 0 && entry.kind != CRDT_ENTRY_COUNTER) {
+            continue;
+        }
+        uint8_t bytes[128];
+        struct writer w = writer_of(bytes, sizeof bytes);
+        struct crdt_entry back;
+        crdt_write(&w, &entry);
+        struct reader r = reader_of(bytes_of(bytes, writer_size(&w)));
+        REQUIRE(crdt_next(&r, &back) && reader_is_done(&r));
+        EXPECT(back.kind == entry.kind && dot_compare(back.dot, entry.dot) == 0);
+        EXPECT(dot_compare(back.adopted, entry.adopted) == 0);
+        r = reader_of(bytes_of(bytes, prng_below(&prng, writer_size(&w))));
+        EXPECT(!crdt_next(&r, &back));
+    }
+}
+
+/* Returns how many bytes of entries a replica with the vector `had` keeps of an old tombstone that
+ * was adopted at the time 100. */
+static size_t kept_of_adopted(const struct vector *had, hlc_time stable)
+{
+    const struct crdt_entry entry = {
+        .kind = CRDT_ENTRY_MEMBER, .is_gone = true, .dot = {10, 1}, .adopted = {100, 2}};
+    uint8_t delta[128];
+    uint8_t merged[128];
+    struct crdt crdt;
+    struct writer w = writer_of(delta, sizeof delta);
+    crdt_write_head(&w, entry.adopted);
+    crdt_write(&w, &entry);
+    REQUIRE(crdt_read(bytes_of(delta, writer_size(&w)), &crdt));
+    w = writer_of(merged, sizeof merged);
+    crdt_merge(&(struct crdt){0}, &crdt, had, stable, &w);
+    REQUIRE(crdt_read(bytes_of(merged, writer_size(&w)), &crdt));
+    return crdt.bytes.size;
+}
+
+TEST(vectors_and_the_stable_time_apply_to_the_write_that_adopted_an_entry)
+{
+    EXPECT(kept_of_adopted(&(struct vector){.floor = 99}, 99) > 0);
+    EXPECT(kept_of_adopted(&(struct vector){.floor = 100}, 0) == 0);
+    EXPECT(kept_of_adopted(&(struct vector){0}, 100) == 0);
+}

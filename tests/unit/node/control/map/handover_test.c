@@ -1,5 +1,6 @@
 /* A node that was removed while it was cut off hands its leaderless writes over when it returns. */
 #include "base/err.h"
+#include "base/min_max.h"
 #include "harness/loose_world.h"
 #include "harness/node_inside.h"
 #include "node/context/whole_file.h"
@@ -7,6 +8,7 @@
 #include "node/control/map/handover_file.h"
 #include "node/control/map/map_group.h"
 #include "node/leaderless/inspect/replica_status.h"
+#include "node/leaderless/private.h"
 
 #define PATIENCE_MS 30000
 #define WAIT_MS     40000
@@ -29,19 +31,27 @@ static int64_t run_integer(node_id at, enum op op, const char *key, const char *
     return item->integer;
 }
 
+static void ask(node_id at, struct request request)
+{
+    request.level = LEVEL_ONE;
+    request.keyspace = loose;
+    answer_ask(&world, at, &answer, request, 1000);
+    root_run_for(&world, 200);
+    REQUIRE(answer.count == 1 && answer.item.kind != REPLY_ERROR);
+}
+
 static int64_t increment(node_id at, const char *key)
 {
     const struct bytes name = bytes_of_text(key);
-    const struct request request = {.op = OP_INCRBY,
-                                    .level = LEVEL_ONE,
-                                    .keyspace = loose,
-                                    .a = 1,
-                                    .args = &name,
-                                    .arg_count = 1};
-    answer_ask(&world, at, &answer, request, 1000);
-    root_run_for(&world, 200);
-    REQUIRE(answer.count == 1 && answer.item.kind == REPLY_INTEGER);
+    ask(at, (struct request){.op = OP_INCRBY, .a = 1, .args = &name, .arg_count = 1});
     return answer.item.integer;
+}
+
+static void set_expiring(node_id at, const char *key, int64_t ms)
+{
+    const struct bytes args[] = {bytes_of_text(key), bytes_of_text("expiring")};
+    ask(at, (struct request){
+                .op = OP_SET, .flags = REQUEST_EXPIRES, .a = ms, .args = args, .arg_count = 2});
 }
 
 /* Once a shard has a CRDT value, its strings are written as CRDTs too. */
@@ -65,17 +75,22 @@ static void begin(bool has_crdts)
     root_run_for(&world, 2000);
 }
 
-static void remove_leaver(void)
+static void begin_removal(node_id id)
 {
     const struct cluster_command command = {.kind = CLUSTER_COMMAND_STATE,
                                             .made_for =
-                                                cluster_map_node(root_map(&world), leaver)->changed,
-                                            .node = {.id = leaver, .state = CLUSTER_NODE_REMOVING}};
+                                                cluster_map_node(root_map(&world), id)->changed,
+                                            .node = {.id = id, .state = CLUSTER_NODE_REMOVING}};
     REQUIRE(root_change(&world, other, &command) == Q_OK);
+}
+
+static void remove_leaver(void)
+{
+    begin_removal(leaver);
     for (int i = 0; i < PATIENCE_MS && cluster_map_node_load(root_map(&world), leaver) > 0; i++) {
         root_step(&world);
     }
-    REQUIRE(root_map(&world)->awaited_count == 1);
+    REQUIRE(cluster_map_awaited(root_map(&world), loose_node(leaver)->ctx->identity.nonce) != NULL);
 }
 
 /* Afterwards the vectors' floor covers the leaver's writes. */
@@ -97,6 +112,7 @@ static void reshard(void)
 
 static void return_and_stop(void)
 {
+    const size_t awaited_before = root_map(&world)->awaited_count;
     loose_cut_off(leaver, false);
     for (int i = 0; i < PATIENCE_MS && loose_node(leaver)->ctx->failure == Q_OK; i++) {
         root_step(&world);
@@ -104,7 +120,7 @@ static void return_and_stop(void)
     REQUIRE(loose_node(leaver)->ctx->failure == Q_EGONE);
     world_crash(&world, leaver, 0);
     root_run_for(&world, 2000);
-    REQUIRE(root_map(&world)->awaited_count == 0);
+    REQUIRE(root_map(&world)->awaited_count == minus_u64(awaited_before, 1));
 }
 
 static struct handover_files files_of(node_id id)
@@ -186,6 +202,76 @@ TEST(its_members_and_increments_merge_after_a_reshard)
         }
     }
     loose_close();
+}
+
+/* Both nodes are cut off, and the first to return has missed the second one's last writes. */
+TEST(the_later_writes_of_a_node_that_returns_second_win)
+{
+    loose_open_tweaked(5, 3, tweak);
+    world.dials = true;
+    const struct cluster_members replicas =
+        cluster_map_shard(root_map(&world), loose_shard())->replicas;
+    const node_id first = replicas.nodes[0];
+    const node_id second = replicas.nodes[1];
+    other = replicas.nodes[2];
+    world.places[first].may_fail = world.places[second].may_fail = true;
+    loose_settle();
+    loose_cut_off(first, true);
+    loose_cut_off(second, true);
+    world_cut(&world, first, second, false);
+    REQUIRE(run_integer(second, OP_SADD, "set", "removed") == 1);
+    REQUIRE(run_integer(second, OP_SADD, "set", "kept") == 1);
+    REQUIRE(increment(second, "count") == 1 && increment(second, "deleted count") == 1);
+    root_run_for(&world, 500);
+    REQUIRE(run_integer(first, OP_SCARD, "set", NULL) == 2);
+    loose_cut_off(first, true);
+    REQUIRE(run_integer(second, OP_SREM, "set", "removed") == 1);
+    REQUIRE(increment(second, "count") == 2);
+    REQUIRE(run_integer(second, OP_DEL, "deleted count", NULL) == 1);
+    root_run_for(&world, 2000);
+    begin_removal(second);
+    leaver = first;
+    remove_leaver();
+    root_run_for(&world, 3000);
+    reshard();
+    return_and_stop();
+    EXPECT(run_integer(other, OP_SCARD, "set", NULL) == 2);
+    leaver = second;
+    return_and_stop();
+    EXPECT(run_integer(other, OP_SCARD, "set", NULL) == 1);
+    EXPECT(loose_holds(other, LEVEL_ALL, "count", "2"));
+    EXPECT(loose_holds(other, LEVEL_ALL, "deleted count", NULL));
+    loose_close();
+}
+
+/* As after a node has run alone with a clock that was an hour ahead. */
+static void raise_stamps(void)
+{
+    for (node_id id = 1; id <= world.count; id++) {
+        struct leaderless_shards *shards = loose_node(id)->leaderless;
+        median_clock_raise_stamps(&shards->clock, shards->ctx->now_ms,
+                                  leaderless_clock_now_ms(shards) + 3600000);
+    }
+    root_run_for(&world, 1000);
+}
+
+TEST(its_expiring_values_survive_while_timestamps_are_ahead_of_their_expiry)
+{
+    for (int has_crdts = 0; has_crdts < 2; has_crdts++) {
+        begin(has_crdts);
+        set_expiring(leaver, "expiring", 30000);
+        set_expiring(leaver, "replaced", 30000);
+        remove_leaver();
+        loose_set(other, LEVEL_ALL, "replaced", "late");
+        raise_stamps();
+        reshard();
+        return_and_stop();
+        EXPECT(loose_holds(other, LEVEL_ALL, "expiring", "expiring"));
+        EXPECT(loose_holds(other, LEVEL_ALL, "replaced", "late"));
+        root_run_for(&world, 30000);
+        EXPECT(loose_holds(other, LEVEL_ALL, "expiring", NULL));
+        loose_close();
+    }
 }
 
 TEST(a_late_node_sets_its_writes_aside_and_any_member_can_merge_them)
