@@ -106,6 +106,21 @@ static bool take_token(struct quorate *db,
     return true;
 }
 
+/* Drops a token that a node has refused, as after a zone failover. Returns false if a read was sent
+ * behind it: that may miss what the token stood for, and must be repeated as a linearizable one. */
+static bool drop_token(struct quorate *db, struct node_connection *connection, uint64_t number)
+{
+    tokens_drop(&db->tokens, number);
+    db->lost_token = true;
+    for (uint64_t i = connection->first_ticket; i < connection->next_ticket; i++) {
+        const struct client_request *request = connection_ticket(connection, i)->request;
+        if (request != NULL && !request->tries.writes) {
+            return db->keyspace.is_leaderless || connection->is_halted;
+        }
+    }
+    return true;
+}
+
 /* ---- replies ---- */
 
 /* Records an error reply, with the node's address, as the last connection error. */
@@ -193,11 +208,9 @@ static bool dispatch_reply(struct quorate *db,
         break;
     case TICKET_TOKEN: is_fine = take_token(db, connection, ticket->token, reply, out_why); break;
     case TICKET_AFTER:
-        /* For example, the cluster was recreated. */
-        if (quorate_reply_type(reply) == QUORATE_ERROR) {
-            tokens_drop(&db->tokens, ticket->token);
-            db->lost_token = true;
-        }
+        *out_why = "it has refused a causal token";
+        is_fine =
+            quorate_reply_type(reply) != QUORATE_ERROR || drop_token(db, connection, ticket->token);
         break;
     case TICKET_KEYSPACES:
     case TICKET_TIME:

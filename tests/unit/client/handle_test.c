@@ -280,6 +280,31 @@ TEST(a_token_that_is_refused_is_dropped_and_costs_no_connection)
     close_nodes();
 }
 
+/* As halves_of_two, but only a linearizable read finds the value. */
+static size_t lagging(struct fake_server *node,
+                      const struct bytes *words,
+                      size_t count,
+                      char out[FAKE_ANSWER_SIZE])
+{
+    if (!bytes_equal_word(words[0], "GET")) {
+        return halves_of_two(node, words, count, out);
+    }
+    return (size_t)snprintf(out, FAKE_ANSWER_SIZE, "$3\r\n%s\r\n",
+                            bytes_equal_word(words[count - 1], "LINEARIZABLE") ? "new" : "old");
+}
+
+TEST(a_read_behind_a_refused_token_is_repeated_as_a_linearizable_one)
+{
+    struct seen seen = {0};
+    open_nodes(lagging, &seen);
+    struct quorate *db = open_at(&here);
+    EXPECT(quorate_set_level(db, QUORATE_CAUSAL, 0) == QUORATE_OK);
+    EXPECT(run(db, "SET", "a").result == QUORATE_OK);
+    EXPECT(strcmp(run(db, "GET", "b").text, "new") == 0);
+    quorate_close(db);
+    close_nodes();
+}
+
 static size_t silent(struct fake_server *node,
                      const struct bytes *words,
                      size_t count,
