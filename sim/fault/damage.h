@@ -50,7 +50,7 @@ enum damage_kind {
     DAMAGE_BACKUP,     /* The whole disk is an old copy. */
     DAMAGE_WIPE,       /* The disk is empty. */
     DAMAGE_SWAP,       /* The disk is a copy of another machine's. */
-    DAMAGE_LAST_BATCH, /* A bit of the log's last batch has flipped (last_batch.h). */
+    DAMAGE_LAST_BATCH, /* The log's last batch is damaged (last_batch.h). */
     DAMAGE_KINDS
 };
 

@@ -64,6 +64,20 @@ static void visit_segment(void *newest, const char *name)
     (void)wal_segment_name_parse(name, newest); /* Names come in order. */
 }
 
+/* Overwrites the header, or the whole sector that it is in. */
+static bool destroy_header(struct host *host, struct file *file, uint64_t offset)
+{
+    const struct files *files = disk_files(host->disk);
+    struct prng *prng = &host->damage.prng;
+    uint8_t noise[WAL_ALIGN];
+    for (size_t i = 0; i < sizeof noise; i++) {
+        noise[i] = (uint8_t)prng_next(prng);
+    }
+    const size_t size = prng_chance(prng, 1, 2) ? WAL_BATCH_HEADER_SIZE : sizeof noise;
+    return files->write(files->context, file, offset, bytes_of(noise, size)) == Q_OK &&
+           files->sync(files->context, file) == Q_OK;
+}
+
 static bool rot_segment(struct host *host, struct file *file, uint64_t segment, uint64_t size)
 {
     const struct files *files = disk_files(host->disk);
@@ -73,6 +87,10 @@ static bool rot_segment(struct host *host, struct file *file, uint64_t segment, 
     struct wal_batch last = {.body_size = 0};
     for (uint64_t offset = 0; wal_reader_header(&reader, offset, &last);) {
         offset += wal_batch_size(last.body_size);
+    }
+    if (last.at.segment != 0 && prng_chance(prng, 1, 2)) {
+        wal_reader_deinit(&reader);
+        return destroy_header(host, file, last.at.offset);
     }
     const uint64_t spoiled_size =
         WAL_BATCH_HEADER_SIZE + (prng_chance(prng, 1, 4) ? 0 : last.body_size);

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/mark.h"
+#include "base/min_max.h"
 #include "base/os/heap.h"
 #include "store/wal/internal.h"
 
@@ -62,6 +63,7 @@ static int open_segment(struct wal_device *device, uint64_t number)
         return err;
     }
     err = files->size(files->context, device->file, &device->file_size);
+    device->stale_size = device->file_size;
     if (err != Q_OK) {
         return err;
     }
@@ -94,6 +96,32 @@ static int remove_spares(struct wal_device *device, const struct wal_job *job)
     return err;
 }
 
+/* Ends the job's padding with the lookahead (format.h). */
+static int look_ahead(const struct wal_device *device, struct wal_job *job)
+{
+    if (!wal_lookahead_fits(job->batch.body_size)) {
+        return Q_OK;
+    }
+    const size_t size = buf_size(&job->buffer);
+    const uint64_t end = job->batch.at.offset + size;
+    uint32_t lookahead = WAL_LOOKAHEAD_BLANK;
+    if (end < device->stale_size) {
+        uint8_t sector[WAL_ALIGN];
+        const size_t wanted = min_u64(sizeof sector, device->stale_size - end);
+        size_t got = 0;
+        const struct files *files = device->files;
+        const int err = files->read(files->context, device->file, end, sector, wanted, &got);
+        if (err != Q_OK || got != wanted) {
+            return err != Q_OK ? err : Q_EIO;
+        }
+        lookahead = wal_lookahead_of(bytes_of(sector, got));
+    }
+    uint8_t *batch_end = job->buffer.data + job->buffer.start + size;
+    struct writer w = writer_of(batch_end - WAL_LOOKAHEAD_SIZE, WAL_LOOKAHEAD_SIZE);
+    write_u32(&w, lookahead);
+    return Q_OK;
+}
+
 int wal_device_write(struct wal_device *device, struct wal_job *job)
 {
     const int removed = remove_spares(device, job);
@@ -105,6 +133,10 @@ int wal_device_write(struct wal_device *device, struct wal_job *job)
         if (err != Q_OK) {
             return err;
         }
+    }
+    const int looked = look_ahead(device, job);
+    if (looked != Q_OK) {
+        return looked;
     }
     /* Checksums are computed here and not during the append, because this thread waits for the disk
      * anyway. */

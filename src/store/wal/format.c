@@ -20,6 +20,19 @@ uint64_t wal_batch_size(uint64_t body_size)
     return (size + WAL_ALIGN - 1) / WAL_ALIGN * WAL_ALIGN;
 }
 
+bool wal_lookahead_fits(uint64_t body_size)
+{
+    return wal_batch_size(body_size + WAL_LOOKAHEAD_SIZE) == wal_batch_size(body_size);
+}
+
+uint32_t wal_lookahead_of(struct bytes sector)
+{
+    while (sector.size > 0 && sector.data[sector.size - 1] == 0) {
+        sector.size--;
+    }
+    return (uint32_t)hash_bytes(sector) | 2;
+}
+
 /* Two positions must not share a seed by accident: the multiplier spreads segment numbers over
  * the whole range while offsets stay small. */
 static uint64_t seed_of(struct wal_position at)
@@ -89,6 +102,15 @@ bool wal_batch_resembles(struct bytes bytes, struct wal_position at, struct wal_
     struct reader r = reader_of(bytes);
     (void)read_u64(&r); /* The magic and the size. */
     return reads_position(&r, at) || reads_position(&r, durable);
+}
+
+bool wal_batch_begins_older(struct bytes bytes, uint64_t segment)
+{
+    struct reader r = reader_of(bytes);
+    (void)read_u64(&r); /* The magic and the size. */
+    const struct wal_position at = {.segment = read_u64(&r)};
+    struct wal_batch batch;
+    return at.segment < segment && wal_batch_decode(bytes, at, &batch);
 }
 
 void wal_record_encode(const struct wal_record *record, uint8_t *out)

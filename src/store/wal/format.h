@@ -16,6 +16,13 @@
 /* The largest body of a batch; its size field is 32 bits wide. */
 #define WAL_BATCH_BODY_MAX ((size_t)1 << 31)
 
+/* A batch's padding ends with a *lookahead*: what lay behind the batch when it was written. That is
+ * one of these two, or wal_lookahead_of the next sector. If something else lies there later, it is
+ * what is left of another batch. */
+#define WAL_LOOKAHEAD_SIZE    ((size_t)4)
+#define WAL_LOOKAHEAD_UNKNOWN 0
+#define WAL_LOOKAHEAD_BLANK   1 /* Only zeros, up to the end of the file. */
+
 /* The highest valid segment number. A file name with a higher one is foreign. */
 #define WAL_SEGMENT_LAST (UINT64_MAX >> 1)
 
@@ -51,8 +58,12 @@ int wal_position_compare(struct wal_position a, struct wal_position b);
 /* Returns false if `name` is not the file name of a segment. */
 bool wal_segment_name_parse(const char *name, uint64_t *out_number);
 
-/* Bytes a batch takes in its segment: header, body, zeros up to WAL_ALIGN. */
+/* Bytes a batch takes in its segment: header, body, padding up to WAL_ALIGN. */
 uint64_t wal_batch_size(uint64_t body_size);
+/* Whether the padding behind such a body is long enough for a lookahead. */
+bool wal_lookahead_fits(uint64_t body_size);
+/* `sector` has at most WAL_ALIGN bytes. Missing ones count as zeros. */
+uint32_t wal_lookahead_of(struct bytes sector);
 
 /* The checksum of body and padding at a position. */
 uint64_t wal_body_checksum(struct bytes body_and_padding, struct wal_position at);
@@ -68,6 +79,10 @@ bool wal_batch_decode(struct bytes bytes, struct wal_position at, struct wal_bat
 /* Whether `bytes` are what is left of the header of a batch at `at`, written when the log was
  * `durable` up to there: one of the two positions is intact. */
 bool wal_batch_resembles(struct bytes bytes, struct wal_position at, struct wal_position durable);
+
+/* Whether `bytes` are the valid first header of a segment before `segment`, with which a recycled
+ * file begins. */
+bool wal_batch_begins_older(struct bytes bytes, uint64_t segment);
 
 /* Writes WAL_RECORD_HEADER_SIZE bytes; the payload follows them. */
 void wal_record_encode(const struct wal_record *record, uint8_t *out);

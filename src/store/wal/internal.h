@@ -109,7 +109,8 @@ struct wal_device {
     uint32_t spare_max;
     struct file *file; /* Owned. The newest segment, NULL before the first. */
     uint64_t file_size;
-    uint32_t *spares; /* Owned. Numbers of the spare files. */
+    uint64_t stale_size; /* Up to here, `file` may have bytes of an earlier use. */
+    uint32_t *spares;    /* Owned. Numbers of the spare files. */
     uint32_t spare_count;
     uint32_t spare_next; /* Above every number in use. */
 };

@@ -32,7 +32,8 @@ struct recovery {
     struct listing listing;
     char *error;
     size_t error_size;
-    bool has_recycled; /* The log's first segment is gone, so a later one may have old contents. */
+    /* The remains of a batch follow the last valid one, which may be in an earlier segment. */
+    bool has_remains;
 
     /* The segment being read. */
     size_t at; /* Its index in the listing. */
@@ -41,6 +42,8 @@ struct recovery {
     uint64_t end;    /* One past its last valid batch. */
     bool is_started; /* `end` has a header or the remains of one, but no whole batch. */
     struct wal_position promised_durable; /* The `durable` of that header, if it is valid. */
+    bool is_untouched;  /* The sector at `end` still has what an earlier use has left there. */
+    bool rest_is_batch; /* Any byte behind `end` that is not zero is from a batch. */
 };
 
 static bool parse_spare_name(const char *name, uint32_t *out_number)
@@ -181,6 +184,38 @@ static int replay_body(struct recovery *r, const struct wal_batch *batch)
     return Q_OK;
 }
 
+/* The lookahead of the last valid batch (format.h). A segment without a batch is a new file, unless
+ * it still begins as in an earlier use. */
+static uint32_t last_lookahead(struct recovery *r)
+{
+    struct wal_batch last;
+    if (r->end == 0) {
+        const struct bytes first = wal_reader_bytes(&r->reader, 0, WAL_ALIGN);
+        return wal_batch_begins_older(first, number_of(r)) ? wal_lookahead_of(first)
+                                                           : WAL_LOOKAHEAD_BLANK;
+    }
+    if (!wal_reader_header(&r->reader, r->last, &last) || !wal_lookahead_fits(last.body_size)) {
+        return WAL_LOOKAHEAD_UNKNOWN;
+    }
+    struct reader padding =
+        reader_of(wal_reader_bytes(&r->reader, r->end - WAL_LOOKAHEAD_SIZE, WAL_LOOKAHEAD_SIZE));
+    return read_u32(&padding);
+}
+
+/* Finds out whether a batch was written at the end of the loaded segment, even without a header. */
+static void judge_rest(struct recovery *r)
+{
+    const uint32_t lookahead = last_lookahead(r);
+    r->is_untouched =
+        !r->is_started &&
+        lookahead == wal_lookahead_of(wal_reader_bytes(&r->reader, r->end, WAL_ALIGN));
+    r->rest_is_batch = r->is_started || (lookahead != WAL_LOOKAHEAD_UNKNOWN && !r->is_untouched);
+    if (r->end > 0) {
+        r->has_remains =
+            r->rest_is_batch && !bytes_are_zero(wal_reader_bytes(&r->reader, r->end, REPAIR_CHUNK));
+    }
+}
+
 /* Replays the valid batches of the loaded segment and finds its end. */
 static int replay_segment(struct recovery *r)
 {
@@ -188,7 +223,6 @@ static int replay_segment(struct recovery *r)
     r->last = 0;
     struct wal_batch batch = {.body_size = 0};
     enum wal_found found = wal_reader_batch(&r->reader, 0, &batch);
-    r->has_recycled |= r->at == 0 && batch.durable.segment != 0;
     while (found == WAL_FOUND_BATCH) {
         const uint64_t next = r->end + wal_batch_size(batch.body_size);
         const int err = replay_body(r, &batch);
@@ -205,6 +239,7 @@ static int replay_segment(struct recovery *r)
                                         end, r->end > 0 ? end : r->wal->durable_at);
     Q_MARK_IF(WAL_TORN_BATCH, r->is_started);
     r->promised_durable = batch.durable;
+    judge_rest(r);
     return Q_OK;
 }
 
@@ -312,28 +347,26 @@ static int note_cut(struct wal *wal)
 
 /* Zeroes everything after the end that is not zero yet. Otherwise the remains of a torn batch could
  * look valid when a later batch happens to end where they begin. Those remains are the only sign
- * that the log is cut, so that is recorded first. */
+ * that the log is cut, so that is recorded first. A sector that proves the opposite is kept. */
 static int zero_rest(struct recovery *r)
 {
     static const uint8_t zeros[REPAIR_CHUNK];
     const struct wal_device *device = &r->wal->device;
-    for (uint64_t offset = r->end; offset < r->reader.size; offset += REPAIR_CHUNK) {
+    int err = r->has_remains ? note_cut(r->wal) : Q_OK;
+    for (uint64_t offset = r->end + (r->is_untouched ? WAL_ALIGN : 0);
+         offset < r->reader.size && err == Q_OK; offset += REPAIR_CHUNK) {
         const struct bytes chunk = wal_reader_bytes(&r->reader, offset, REPAIR_CHUNK);
         if (bytes_are_zero(chunk)) {
             continue;
         }
         Q_MARK(WAL_TORN_CUT);
-        const bool is_batch = r->is_started || !r->has_recycled;
-        int err = is_batch && !r->wal->is_cut ? note_cut(r->wal) : Q_OK;
+        err = r->rest_is_batch && !r->wal->is_cut ? note_cut(r->wal) : Q_OK;
         if (err == Q_OK) {
             err = device->files->write(device->files->context, device->file, offset,
                                        bytes_of(zeros, chunk.size));
         }
-        if (err != Q_OK) {
-            return err;
-        }
     }
-    return r->reader.failure;
+    return err != Q_OK ? err : r->reader.failure;
 }
 
 static int rewrite_last(struct recovery *r)

@@ -216,6 +216,29 @@ bool wal_has_failed(const struct wal *wal)
     return wal->failed;
 }
 
+static void repeat_state(struct buf *batch, const struct wal_stream *stream)
+{
+    const struct wal_record record = {
+        .kind = WAL_RECORD_STATE,
+        .entry = {.stream = stream->id, .payload = bytes_of(stream->state, stream->state_size)}};
+    write_record(batch, &record);
+}
+
+/* Repeats STATE records until the batch's padding has room for a lookahead. Returns their count. */
+static uint32_t make_padding(const struct wal *wal, struct buf *batch)
+{
+    uint32_t count = 0;
+    for (size_t i = 0;
+         i < wal->stream_count && !wal_lookahead_fits(buf_size(batch) - WAL_BATCH_HEADER_SIZE);
+         i++) {
+        if (wal->streams[i].has_state) {
+            repeat_state(batch, &wal->streams[i]);
+            count++;
+        }
+    }
+    return count;
+}
+
 /* Moves the pending records to the job. The first batch of a segment begins with the latest STATE
  * of each stream, unless the batch holds a newer one anyway. */
 static void fill_job(struct wal *wal, bool is_first)
@@ -237,17 +260,14 @@ static void fill_job(struct wal *wal, bool is_first)
         const struct wal_stream *stream = &wal->streams[i];
         if (stream->has_state && stream->state_ticket <= job->ticket) {
             Q_MARK(WAL_STATE_CARRIED);
-            const struct wal_record record = {
-                .kind = WAL_RECORD_STATE,
-                .entry = {.stream = stream->id,
-                          .payload = bytes_of(stream->state, stream->state_size)}};
-            write_record(&job->buffer, &record);
+            repeat_state(&job->buffer, stream);
             job->batch.record_count++;
         }
     }
     const struct bytes pending = buf_bytes(&wal->pending);
     buf_append(&job->buffer, bytes_of(pending.data + WAL_BATCH_HEADER_SIZE,
                                       pending.size - WAL_BATCH_HEADER_SIZE));
+    job->batch.record_count += make_padding(wal, &job->buffer);
     buf_clear(&wal->pending);
 }
 
@@ -287,6 +307,7 @@ bool wal_job_begin(struct wal *wal)
         return false;
     }
     struct wal_job *job = &wal->job;
+    wal->pending_count += make_padding(wal, &wal->pending);
     const uint64_t wanted = wal_batch_size(buf_size(&wal->pending) - WAL_BATCH_HEADER_SIZE);
     const bool is_full =
         wal->write_at.offset > 0 && wal->write_at.offset + wanted > wal->device.segment_size;

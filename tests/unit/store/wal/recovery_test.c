@@ -6,6 +6,9 @@
 #include "harness/wal_model.h"
 #include "store/wal/format.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+
 #define SEGMENT ((size_t)4096)
 #define JOBS    24
 
@@ -398,6 +401,126 @@ TEST(a_log_stays_cut_through_a_crash_at_any_step_of_its_repair_until_that_is_for
             fault_files_deinit(&f);
             fault_files_deinit(&world);
         }
+    }
+}
+
+/* Logs a batch with one entry of `size` bytes, and releases it so that segments are recycled. */
+static void log_one(struct wal *wal, uint64_t index, size_t size)
+{
+    uint8_t payload[3 * WAL_ALIGN];
+    memset(payload, (int)(index % 255 + 1), sizeof payload);
+    const struct wal_entry entry = {
+        .stream = 1, .index = index % 200 + 1, .term = 1, .payload = bytes_of(payload, size)};
+    (void)wal_append_reset(wal, 1);
+    (void)wal_append_entry(wal, &entry);
+    REQUIRE(wal_job_begin(wal) && wal_job_write(wal) == Q_OK && wal_job_sync(wal) == Q_OK);
+    wal_job_end(wal, Q_OK);
+}
+
+/* Fills the first `size` bytes of the last batch with `byte`. Returns the number of its segment. */
+static uint64_t destroy_last_header(struct fault_files *f, uint8_t byte, size_t size)
+{
+    struct wal_position at = {0};
+    struct fault_inode *newest = NULL;
+    for (size_t i = 0; i < f->cache.count; i++) {
+        uint64_t number = 0;
+        const char *name = strchr(f->cache.names[i].path, '/');
+        if (name != NULL && wal_segment_name_parse(name + 1, &number) && number > at.segment) {
+            at.segment = number;
+            newest = f->cache.names[i].inode;
+        }
+    }
+    REQUIRE(newest != NULL);
+    const struct bytes all = buf_bytes(&newest->cache);
+    struct wal_batch last = {.body_size = 0};
+    while (wal_batch_decode(bytes_of(all.data + at.offset, all.size - at.offset), at, &last)) {
+        at.offset += wal_batch_size(last.body_size);
+    }
+    uint8_t sector[WAL_ALIGN];
+    memset(sector, byte, sizeof sector);
+    fault_put(&newest->cache, last.at.offset, bytes_of(sector, size));
+    fault_put(&newest->disk, last.at.offset, bytes_of(sector, size));
+    return at.segment;
+}
+
+TEST(a_last_batch_without_its_header_cuts_the_log_and_what_a_recycled_file_held_does_not)
+{
+    struct fault_files world;
+    struct wal_model found;
+    struct wal *wal = NULL;
+    fault_files_init(&world);
+    REQUIRE(open_log(&world, &found, &wal) == Q_OK);
+    (void)wal_append_state(wal, 2, bytes_of_text("state"));
+    /* The sizes leave every length of padding. */
+    for (size_t size = WAL_ALIGN; size < 2 * WAL_ALIGN + 100; size++) {
+        log_one(wal, size, size);
+        struct fault_files killed = world;
+        killed.open_count = 0;
+        for (int kind = 0; kind < 4; kind++) {
+            struct fault_files f;
+            fault_clone(&f, &killed);
+            if (kind > 0) {
+                (void)destroy_last_header(&f, kind == 1 ? 0 : 0xa5,
+                                          kind == 2 ? WAL_BATCH_HEADER_SIZE : WAL_ALIGN);
+            }
+            EXPECT(opens_cut(&f, true) == (kind > 0));
+            EXPECT(!opens_cut(&f, false));
+            fault_files_deinit(&f);
+        }
+    }
+    EXPECT(wal_stats(wal).segments + wal_stats(wal).spares < 6);
+    wal_close(wal);
+    fault_files_deinit(&world);
+}
+
+TEST(a_last_batch_without_its_header_cuts_the_log_also_before_an_empty_segment)
+{
+    struct fault_files f;
+    struct wal_model found;
+    struct wal *wal = NULL;
+    fault_files_init(&f);
+    REQUIRE(open_log(&f, &found, &wal) == Q_OK);
+    log_one(wal, 1, 10);
+    log_one(wal, 2, 10);
+    wal_close(wal);
+    char path[FAULT_PATH_SIZE];
+    (void)snprintf(path, sizeof path, "wal/%016" PRIx64 ".seg",
+                   destroy_last_header(&f, 0xa5, WAL_ALIGN) + 1);
+    struct file *file = NULL;
+    REQUIRE(f.files.open(&f, path, true, &file) == Q_OK);
+    f.files.close(&f, file);
+    EXPECT(opens_cut(&f, false));
+    fault_files_deinit(&f);
+}
+
+TEST(a_power_cut_that_loses_all_unsynced_writes_cuts_no_log_even_during_its_repair)
+{
+    static struct wal_history h;
+    struct fault_files world;
+    fault_files_init(&world);
+    const uint64_t total = run_workload(&world, &h, 3);
+    fault_files_deinit(&world);
+    for (uint64_t at = 1; at <= total; at++) {
+        struct prng prng;
+        prng_init(&prng, at);
+        fault_files_init(&world);
+        world.crash_at = at;
+        (void)run_workload(&world, &h, 3);
+        fault_crash(&world, FAULT_LOSE_ALL, &prng);
+        bool is_through = false;
+        for (uint64_t step = 1; !is_through; step++) {
+            struct fault_files f;
+            struct wal_model found;
+            struct wal *wal = NULL;
+            fault_clone(&f, &world);
+            f.crash_at = step;
+            is_through = open_log(&f, &found, &wal) == Q_OK;
+            wal_close(wal);
+            fault_crash(&f, (enum fault_crash_mode)(at % FAULT_MODES), &prng);
+            EXPECT(!opens_cut(&f, false));
+            fault_files_deinit(&f);
+        }
+        fault_files_deinit(&world);
     }
 }
 
