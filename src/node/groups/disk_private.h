@@ -25,6 +25,7 @@ struct disk_space {
     struct {
         keyspace_id id;
         uint64_t size;
+        uint64_t patient_until_ms; /* The same for the keyspace's quota. */
     } sizes[CLUSTER_KEYSPACES_MAX];
     size_t size_count;
     bool has_new_sizes;

@@ -35,6 +35,9 @@
 #define PENDING_SAMPLES 256
 /* A log is large from 1/LOG_PART of the data on: a snapshot then costs little more than the log. */
 #define LOG_PART 4
+/* Less garbage in a keyspace may never be compacted, so writes at its quota do not wait for that.
+ */
+#define GARBAGE_MIN ((uint64_t)1024 * 1024)
 
 static bool is_watched(const struct groups *groups)
 {
@@ -144,14 +147,38 @@ static bool is_size_due(const struct groups *groups, const struct cluster_shard 
            (stored_quota_of(keyspace) > 0 || groups->disk_space->report_count % SIZES_EVERY == 0);
 }
 
-static uint64_t measure_shard(const struct groups *groups, group_id group)
+static uint64_t probe_shard(const struct disk_probe *probe,
+                            uint64_t (*size_of)(void *, struct bytes, struct bytes),
+                            group_id group)
 {
-    const struct disk_probe *probe = &groups->disk_space->probe;
     struct storage_key from;
     struct storage_key to;
     storage_key_space(&from, group, SPACE_META);
     storage_key_space(&to, group, SPACE_END);
-    return probe->size_of(probe->context, storage_key_bytes(&from), storage_key_bytes(&to));
+    return size_of(probe->context, storage_key_bytes(&from), storage_key_bytes(&to));
+}
+
+static uint64_t measure_shard(const struct groups *groups, group_id group)
+{
+    const struct disk_probe *probe = &groups->disk_space->probe;
+    return probe_shard(probe, probe->size_of, group);
+}
+
+/* Whether compactions are freeing space, and the keyspace has some for them to free. */
+static bool is_reclaimed(const struct groups *groups, keyspace_id id)
+{
+    const struct disk_space *space = groups->disk_space;
+    const struct cluster_map *map = groups->ctx->view.map;
+    if (!space->status.usage.is_reclaiming || space->probe.garbage_of == NULL) {
+        return false;
+    }
+    uint64_t garbage = 0;
+    for (size_t i = 0; i < map->shard_count; i++) {
+        if (map->shards[i].keyspace == id) {
+            garbage += probe_shard(&space->probe, space->probe.garbage_of, map->shards[i].group);
+        }
+    }
+    return garbage >= GARBAGE_MIN;
 }
 
 uint64_t disk_space_shard_size(const struct groups *groups, group_id group)
@@ -182,8 +209,10 @@ static void note_keyspace_size(struct groups *groups, size_t index, bool measure
     struct disk_space *space = groups->disk_space;
     const struct cluster_keyspace *keyspace = &groups->ctx->view.map->keyspaces[index];
     const uint64_t size = measure_keyspace(groups, keyspace->id, measures_all);
-    if (space->sizes[index].size < stored_quota_of(keyspace) && size >= keyspace->quota) {
-        renew_patience(groups);
+    const uint64_t quota = stored_quota_of(keyspace);
+    if (quota > 0 && size >= quota &&
+        (space->sizes[index].size < quota || is_reclaimed(groups, keyspace->id))) {
+        space->sizes[index].patient_until_ms = groups->ctx->now_ms + space->probe.patience_ms;
     }
     space->sizes[index].id = keyspace->id;
     space->sizes[index].size = size;
@@ -476,9 +505,20 @@ bool disk_space_is_short(const struct groups *groups,
     return true;
 }
 
-bool disk_space_may_return(const struct groups *groups)
+bool disk_space_may_return(const struct groups *groups, group_id group)
 {
-    return groups->ctx->now_ms < groups->disk_space->patient_until_ms;
+    const struct disk_space *space = groups->disk_space;
+    const struct cluster_map *map = groups->ctx->view.map;
+    const struct cluster_shard *shard = cluster_map_shard(map, group);
+    const struct cluster_keyspace *keyspace =
+        shard != NULL ? cluster_map_keyspace(map, shard->keyspace) : NULL;
+    const uint64_t quota = keyspace != NULL ? stored_quota_of(keyspace) : 0;
+    for (size_t i = 0; i < space->size_count && quota > 0; i++) {
+        if (space->sizes[i].id == keyspace->id && space->sizes[i].size >= quota) {
+            return groups->ctx->now_ms < space->sizes[i].patient_until_ms;
+        }
+    }
+    return groups->ctx->now_ms < space->patient_until_ms;
 }
 
 void disk_space_count_refusal(struct groups *groups)

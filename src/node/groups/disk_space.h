@@ -45,6 +45,8 @@ struct disk_probe {
     struct disk_usage (*measure)(void *context);
     /* Approximate bytes stored under the keys [from, to). */
     uint64_t (*size_of)(void *context, struct bytes from, struct bytes to); /* May be NULL. */
+    /* The part of those that a compaction would free. May be NULL. */
+    uint64_t (*garbage_of)(void *context, struct bytes from, struct bytes to);
     /* A write to the engine would wait for a flush now. */
     bool (*is_stalled)(void *context);
     /* Compactions are so far behind that more writes may soon stall. May be NULL. */
@@ -117,9 +119,9 @@ bool disk_space_is_short(const struct groups *groups,
                          group_id group,
                          uint64_t size,
                          char out_why[DISK_REFUSAL_SIZE]);
-/* Whether writes that lack room should wait for it: a shortage here, at a peer or of a quota has
- * begun, or a compaction has been freeing space, within the last `patience_ms`. */
-bool disk_space_may_return(const struct groups *groups);
+/* Whether the shard's writes that lack room should wait for it: the shortage has begun, or a
+ * compaction that can end it has been running, within the last `patience_ms`. */
+bool disk_space_may_return(const struct groups *groups, group_id group);
 void disk_space_count_refusal(struct groups *groups);
 /* Counts bytes that are being stored, and measures the disk early if they could change its level.
  */

@@ -63,7 +63,8 @@ static bool waits_for_space(const struct router *router,
                             const struct node_request *request,
                             char out_why[DISK_REFUSAL_SIZE])
 {
-    return op_adds_data(request->request.op) && disk_space_may_return(router->groups) &&
+    return op_adds_data(request->request.op) &&
+           disk_space_may_return(router->groups, request->group) &&
            disk_space_is_short(router->groups, request->group, 0, out_why);
 }
 

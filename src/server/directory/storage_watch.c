@@ -130,6 +130,12 @@ static uint64_t size_of(void *context, struct bytes from, struct bytes to)
            write_cache_unflushed_size(server->write_cache, from, to);
 }
 
+static uint64_t garbage_of(void *context, struct bytes from, struct bytes to)
+{
+    const struct server *server = context;
+    return rocks_garbage_of(server->rocks, from, to);
+}
+
 static bool is_stalled(void *context)
 {
     const struct server *server = context;
@@ -164,6 +170,7 @@ void storage_watch_start(struct server *server)
     const struct disk_probe probe = {.context = server,
                                      .measure = measure,
                                      .size_of = size_of,
+                                     .garbage_of = garbage_of,
                                      .is_stalled = is_stalled,
                                      .compactions_are_behind = compactions_are_behind,
                                      .log_shrink_min = LOG_SHRINK_MIN,

@@ -762,6 +762,11 @@ uint64_t rocks_size_of(struct engine *engine, struct bytes from, struct bytes to
     return reclaimer_size_of(rocks_of(engine)->reclaimer, from, to);
 }
 
+uint64_t rocks_garbage_of(struct engine *engine, struct bytes from, struct bytes to)
+{
+    return reclaimer_garbage_of(rocks_of(engine)->reclaimer, from, to);
+}
+
 void rocks_reclaim(struct engine *engine, struct reclaim_order order)
 {
     const struct rocks *rocks = rocks_of(engine);

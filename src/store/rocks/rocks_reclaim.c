@@ -668,6 +668,16 @@ void reclaimer_set_base_level_size(struct reclaimer *reclaimer, uint64_t size)
     Q_CHECK(pthread_mutex_unlock(&reclaimer->configuring) == 0);
 }
 
+uint64_t reclaimer_garbage_of(struct reclaimer *reclaimer, struct bytes from, struct bytes to)
+{
+    /* With a size of 0, nothing is removed. */
+    const struct dead_range range = {dead_bytes_prefix_of(from), dead_bytes_prefix_of(to), 0};
+    Q_CHECK(pthread_mutex_lock(&reclaimer->lock) == 0);
+    const uint64_t size = dead_bytes_remove(&reclaimer->garbage, range);
+    Q_CHECK(pthread_mutex_unlock(&reclaimer->lock) == 0);
+    return size;
+}
+
 struct rocks_usage reclaimer_usage(struct reclaimer *reclaimer)
 {
     Q_CHECK(pthread_mutex_lock(&reclaimer->lock) == 0);

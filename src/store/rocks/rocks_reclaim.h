@@ -40,6 +40,7 @@ void reclaimer_end_ingestion(struct reclaimer *reclaimer);
 void reclaimer_set_base_level_size(struct reclaimer *reclaimer, uint64_t size);
 
 struct rocks_usage reclaimer_usage(struct reclaimer *reclaimer);
+uint64_t reclaimer_garbage_of(struct reclaimer *reclaimer, struct bytes from, struct bytes to);
 uint64_t reclaimer_size_of(const struct reclaimer *reclaimer, struct bytes from, struct bytes to);
 void reclaimer_run(struct reclaimer *reclaimer, struct reclaim_order order);
 

@@ -47,6 +47,8 @@ bool rocks_is_behind(struct engine *engine, bool is_strict);
 const char *rocks_take_filter_error(struct engine *engine);
 /* Approximate bytes that the keys [from, to) take in files. */
 uint64_t rocks_size_of(struct engine *engine, struct bytes from, struct bytes to);
+/* Estimated bytes of obsolete rows in the ranges that overlap those keys. */
+uint64_t rocks_garbage_of(struct engine *engine, struct bytes from, struct bytes to);
 
 /* Bytes in a database's directory. */
 struct rocks_files {

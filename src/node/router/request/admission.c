@@ -99,7 +99,7 @@ static bool has_space_in(struct router *router,
         !request_adds_data(&request->request, router->ctx->args, REQUEST_ARGS_MAX)) {
         return true;
     }
-    if (delay != NULL && disk_space_may_return(router->groups)) {
+    if (delay != NULL && disk_space_may_return(router->groups, group)) {
         delay(router, request);
     } else {
         disk_space_count_refusal(router->groups);
