@@ -67,6 +67,16 @@ static bool take_existence(void *context, size_t place, const struct resp_connec
     return is_too_long || answer->type == RESP_TYPE_INTEGER;
 }
 
+/* Appends the temporary name of a key. That begins with the key, for the sake of access rules, and
+ * has the same hash slot unless the key is very long or has stray braces. */
+static void append_aside_name(struct buf *out, struct bytes key)
+{
+    buf_append(out, key);
+    buf_append_text(out, "{");
+    buf_append(out, bytes_of(key.data, key.size < KEY_SIZE_MAX / 4 ? key.size : 0));
+    buf_append_text(out, "}quorate-import");
+}
+
 int import_writer_choose(void *context, struct import_key *keys, size_t count)
 {
     struct import_writer *writer = context;
@@ -83,14 +93,22 @@ int import_writer_choose(void *context, struct import_key *keys, size_t count)
     const int result =
         cluster_session_ask(writer->reader, buf_bytes(&commands), count, take_existence, writer);
     buf_deinit(&commands);
+    struct buf name = {0};
     for (size_t i = 0; i < count && result == Q_OK; i++) {
         writer->kept += keys[i].is_wanted ? 0 : 1;
+        buf_clear(&name);
+        append_aside_name(&name, keys[i].key);
+        /* An interrupted import may have left its copy of a key that now exists. */
+        if (!keys[i].is_wanted && buf_size(&name) <= KEY_SIZE_MAX) {
+            const struct bytes words[] = {bytes_of_text("DEL"), buf_bytes(&name)};
+            resp_batch_add(&writer->leftovers, words, 2);
+        }
     }
+    buf_deinit(&name);
     return result;
 }
 
-/* Writes a record under its key's temporary name. That begins with the key, for the sake of access
- * rules, and has the same hash slot unless the key is very long or has stray braces. */
+/* Writes a record under its key's temporary name. */
 static int take_aside(struct import_writer *writer, struct record record)
 {
     struct restore_writer *restore = &writer->writer;
@@ -98,11 +116,7 @@ static int take_aside(struct import_writer *writer, struct record record)
     if (record.kind != RECORD_ELEMENT) {
         buf_clear(&writer->key);
         buf_append(&writer->key, record.key);
-        buf_append(&name, record.key);
-        buf_append_text(&name, "{");
-        buf_append(&name, bytes_of(record.key.data,
-                                   record.key.size < KEY_SIZE_MAX / 4 ? record.key.size : 0));
-        buf_append_text(&name, "}quorate-import");
+        append_aside_name(&name, record.key);
         record.key = buf_bytes(&name);
     }
     const uint64_t written = restore->written;
@@ -152,13 +166,15 @@ int import_writer_end_page(void *context)
 {
     struct import_writer *writer = context;
     int result = restore_writer_flush(&writer->writer);
-    if (result != Q_OK || writer->renames.count == 0) {
+    if (result != Q_OK || writer->leftovers.count == 0) {
         return result;
     }
-    result = cluster_session_ask(writer->reader, buf_bytes(&writer->renames.bytes),
-                                 writer->renames.count, take_rename, writer);
-    writer->kept += writer->overtaken;
-    resp_batch_deinit(&writer->renames);
+    if (writer->renames.count > 0) {
+        result = cluster_session_ask(writer->reader, buf_bytes(&writer->renames.bytes),
+                                     writer->renames.count, take_rename, writer);
+        writer->kept += writer->overtaken;
+        resp_batch_deinit(&writer->renames);
+    }
     const int cleaned =
         cluster_session_write(writer->reader, &writer->leftovers, take_refusal, writer);
     return result != Q_OK ? result : cleaned;

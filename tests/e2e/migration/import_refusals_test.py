@@ -35,6 +35,10 @@ def skip():
         equal(here.ok("PEXPIRETIME", "string alone") > 0, True)
 
         url = f"redis://127.0.0.1:{cluster.resp(1)}"
+        here.ok("SET", "string{string}quorate-import", "left by an interrupted import")
+        quorate("import", "redis", source.address, "--skip", "--url", url)
+        equal(sorted(here.ok("KEYS", "*")), sorted(source.ok("KEYS", "*")))
+
         quorate("keyspace", "create", "loose", "--engine", "leaderless", "--url", url)
         contains(quorate("import", "redis", source.address, "--skip", "--keyspace", "loose",
                          "--url", url, code=1), "is leaderless")
