@@ -42,7 +42,10 @@ bool holders_suffice(const struct holders *holders, enum leaderless_level level,
     size_t next = 0;
     size_t next_of = 0;
     for (size_t i = 0; i < holders->count; i++) {
-        const bool is_in = (places >> i & 1) != 0;
+        const bool has_answered = (places >> i & 1) != 0;
+        const bool is_in =
+            has_answered && (level != LEADERLESS_QUORUM || !holders->members[i].is_cut ||
+                             holders_suffice(holders, LEADERLESS_ALL, places));
         now_of += holders->members[i].is_now;
         now += is_in && holders->members[i].is_now;
         next_of += holders->members[i].is_next;

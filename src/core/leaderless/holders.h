@@ -28,6 +28,9 @@ struct holder {
     bool is_next;  /* In the set that is to replace the current one. */
     bool is_guest; /* It keeps a copy, and coordinates no request. */
     bool is_live;  /* This node has heard from it recently. */
+    /* Its answer to this read may lack writes that it has confirmed, so it counts toward a quorum
+     * only if all replicas have answered. */
+    bool is_cut;
 };
 
 struct holders {

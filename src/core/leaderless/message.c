@@ -16,7 +16,7 @@
  *   COMPARED   number 4, done 1, next 8, V, count 4, records: size 4 and record each
  *   APPLIED    receipts: time 8, flags 1 (1: an unused dot follows, 2: unused) each
  *
- * A RANGE with `asks` has the kind byte 14.
+ * A RANGE with `asks` has the kind byte 14, and an ANSWER with `is_cut` has 17.
  *
  * A FETCH or STATE has the kind byte 15 or 16, and before its other fields: request 8, sequence 4,
  * asks 1, since as a V. The kind bytes 9 and 10 are refused.
@@ -35,6 +35,7 @@
 #define KIND_RANGE_ASKS 14
 #define KIND_FETCH      15
 #define KIND_STATE      16
+#define KIND_ANSWER_CUT 17
 
 enum receipt_flag { RECEIPT_HAS_DOT = 1, RECEIPT_UNUSED = 2 };
 
@@ -122,7 +123,8 @@ static void write_head(const struct leaderless_message *message, struct writer *
 {
     if (!has_since(message->kind)) {
         const bool is_asking_range = message->kind == LEADERLESS_MSG_RANGE && message->asks;
-        write_u8(w, is_asking_range ? KIND_RANGE_ASKS : (uint8_t)message->kind);
+        const uint8_t kind = message->is_cut ? KIND_ANSWER_CUT : (uint8_t)message->kind;
+        write_u8(w, is_asking_range ? KIND_RANGE_ASKS : kind);
         write_u64(w, message->map_version);
         return;
     }
@@ -429,6 +431,11 @@ static bool read_head(struct reader *r, struct leaderless_message *message)
     if (kind == KIND_FETCH || kind == KIND_STATE) {
         message->kind = kind == KIND_FETCH ? LEADERLESS_MSG_FETCH : LEADERLESS_MSG_STATE;
         read_since(r, message);
+        return true;
+    }
+    if (kind == KIND_ANSWER_CUT) {
+        message->kind = LEADERLESS_MSG_ANSWER;
+        message->is_cut = true;
         return true;
     }
     if (kind < LEADERLESS_MSG_RANGE || kind > KIND_RANGE_ASKS || has_since(kind)) {

@@ -23,6 +23,7 @@ struct leaderless_shards_peer {
     bool shares_shard;
     bool is_greeted; /* The peer has been sent this node's vectors since it connected. */
     bool is_spare;   /* The last quorum write to a shared shard was acknowledged without it. */
+    bool is_waived;  /* Cut replicas do not wait for the peer (cut_replicas.h). */
     /* The peer's writes stay hidden until then (replication/delayed_writes.h). */
     uint64_t resumes_at_ms;
     struct buf said;       /* Messages that are batched for the peer. */

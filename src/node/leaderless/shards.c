@@ -389,6 +389,7 @@ int leaderless_replica_start(struct leaderless_shards *shards,
     const bool is_cut =
         wal_is_cut(shards->ctx->wal) && !shards->ctx->booted && leaderless_has_state(replica);
     replica->life.needs_resync |= is_cut;
+    replica->life.is_cut = is_cut && !shards->ctx->options.rebuilds_map;
     if (found->state == NULL || is_cut) {
         leaderless_save_state(replica);
     }

@@ -105,6 +105,68 @@ def _():
             wait_until_covered(nodes, node)
 
 
+@contextlib.contextmanager
+def stopped_after_a_quorum_write():
+    """Three stopped nodes. Node 1 has a leaderless write that node 2 has confirmed and lost."""
+    with Serve(3, ["--shards", 1]) as nodes:
+        nodes.start_all()
+        code, _, error = tool(nodes, 1, "keyspace", "create", "carts", "--engine", "leaderless",
+                              "--shards", 1, "--number", 1)
+        equal(code, 0, error)
+        wait_until(lambda: in_carts(nodes, 1, "all", "SET", "order", "open") == "OK", LIMIT_S,
+                   "all nodes have the old value")
+        nodes.processes[3].stop()
+        wait_until(lambda: in_carts(nodes, 1, "quorum", "SET", "order", PAID) == "OK", LIMIT_S,
+                   "the write")
+        for process in nodes.processes.values():
+            process.kill()
+        damage(nodes, 2)
+        yield nodes
+
+
+def in_carts(nodes, node, level, *command):
+    with Resp(nodes.resp(node), LIMIT_S) as client:
+        if client.command("SELECT", 1) != "OK":
+            return None
+        client.ok("CLIENT", "LEVEL", level)
+        return client.command(*command)
+
+
+def start_without_the_intact_copy(nodes):
+    nodes.start(2)
+    nodes.start(3)
+    wait_until(lambda: "`quorate recover without 1`" in tool(nodes, 3, "status")[1], LIMIT_S,
+               "the status names the command")
+    for node in (2, 3):
+        wait_until(lambda: in_carts(nodes, node, "one", "GET", "order") == b"open", LIMIT_S,
+                   "weaker levels are served")
+        contains(str(in_carts(nodes, node, "quorum", "GET", "order")), "NOREPLICAS")
+
+
+@case("a cut leaderless replica is in no read quorum until the intact copy is back")
+def _():
+    with stopped_after_a_quorum_write() as nodes:
+        start_without_the_intact_copy(nodes)
+        contains(str(in_carts(nodes, 3, "quorum", "SET", "order", "new")), "nothing was done")
+        nodes.start(1)
+        wait_until_covered(nodes, 2)
+        nodes.processes[1].kill()
+        wait_until(lambda: in_carts(nodes, 3, "quorum", "GET", "order") == PAID, LIMIT_S,
+                   "node 2 counts again, and has the write")
+
+
+@case("recover without lets a cut leaderless replica count")
+def _():
+    with stopped_after_a_quorum_write() as nodes:
+        start_without_the_intact_copy(nodes)
+        code, out, error = tool(nodes, 3, "recover", "without", 1)
+        equal(code, 0, error)
+        contains(out, "3 replicas with a cut log")
+        wait_until_covered(nodes, 2)
+        for node in (2, 3):
+            equal(in_carts(nodes, node, "quorum", "GET", "order"), b"open")
+
+
 @case("kill -9 cuts no log, so two of three nodes go on")
 def _():
     with stopped_after_a_write() as nodes:

@@ -394,6 +394,11 @@ struct life_effects replica_life_step(struct replica_life *life,
     return effects;
 }
 
+bool replica_life_has_resynced_with(const struct replica_life *life, node_id peer)
+{
+    return has_resynced_with(life, peer);
+}
+
 bool replica_life_is_done(const struct replica_life *life,
                           const struct leaderless *core,
                           bool is_wanted,

@@ -41,6 +41,7 @@ enum life_phase {
 struct replica_life {
     enum life_phase phase;
     bool needs_resync;
+    bool is_cut;         /* It may have lost confirmed writes (node/leaderless/cut_replicas.h). */
     bool is_fetch_stale; /* A running state transfer may have begun before the resync. */
     /* The replica has just started, so it cannot tell whether a departed origin had drained or was
      * lost. A crash may have come after the map that drops a lost replica was stored, but before
@@ -129,6 +130,8 @@ static inline bool replica_life_is_retired(const struct replica_life *life)
 unsigned replica_life_must_fetch(const struct replica_life *life,
                                  const struct life_view *view,
                                  const struct vector *reported);
+/* Whether the last resync has fetched the state of `peer`. */
+bool replica_life_has_resynced_with(const struct replica_life *life, node_id peer);
 /* Whether the replica lets the stable time advance, below which all replicas purge tombstones. */
 bool replica_life_may_purge(const struct replica_life *life, const struct life_view *view);
 /* Whether the map has released the replica, and the remaining ones have everything that it has. */

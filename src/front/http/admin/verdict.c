@@ -131,8 +131,8 @@ static void find_unavailable(struct status_findings *findings, const struct over
     }
 }
 
-/* Reports the first group whose running majority cannot elect, because a replica with a cut log
- * waits for a node that is down. */
+/* Reports the first group whose running majority cannot elect or read, because a replica with a cut
+ * log waits for a node that is down. */
 static void find_cut_log(struct status_findings *findings, const struct overview *overview)
 {
     const struct control *control = overview->front->node->control;

@@ -264,6 +264,9 @@ static void observe_leaderless(struct update *update, const struct cluster_shard
         own.health.state = REPLICA_DISK_LOW;
     } else if (replica == NULL || !leaderless_replica_may_serve(replica)) {
         own.health.state = REPLICA_WAITING;
+    } else if (replica->life.is_cut) {
+        own.health.state = REPLICA_WRITES;
+        own.health.failure = HEALTH_FAILURE_CUT_LOG;
     }
     record_observation(update, &own);
     if (replica != NULL && leaderless_has_state(replica)) {

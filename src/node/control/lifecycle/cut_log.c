@@ -6,6 +6,7 @@
 #include "node/control/lifecycle/private.h"
 #include "node/control/state.h"
 #include "node/groups/groups.h"
+#include "node/leaderless/cut_replicas.h"
 
 #define POLL_MS 50
 
@@ -29,8 +30,8 @@ void cut_log_tick(struct control *control)
     lifecycle->cut_poll_at_ms = ctx->now_ms + POLL_MS;
     /* A replica may yet start in the place of a retired one. Leaderless replicas have logged at the
      * start that they must fetch. */
-    bool is_covered =
-        lifecycle->unclean_count == 0 && wal_durable(ctx->wal) >= lifecycle->started_ticket;
+    bool is_covered = cut_replicas_review(control->leaderless) && lifecycle->unclean_count == 0 &&
+                      wal_durable(ctx->wal) >= lifecycle->started_ticket;
     for (size_t i = 0; i < groups_replica_count(control->groups) && is_covered; i++) {
         is_covered = !groups_replica_at(control->groups, i)->raft.cut.is_up;
     }
@@ -52,7 +53,7 @@ static bool is_listed(const struct cluster_shard *shard, node_id id)
 
 size_t cut_log_waive(struct control *control, node_id lost)
 {
-    size_t count = 0;
+    size_t count = cut_replicas_waive(control->leaderless, lost);
     for (size_t i = 0; i < groups_replica_count(control->groups); i++) {
         struct replica *replica = groups_replica_at(control->groups, i);
         struct raft *raft = &replica->raft;

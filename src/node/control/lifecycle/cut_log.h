@@ -1,8 +1,9 @@
 /* Follows a cut of the write-ahead log (wal_is_cut), until no replica depends on the dropped batch.
  *
  * The batch may have held acknowledged records of any group. So every Raft replica starts with a
- * cut log (core/raft/cut_log.h), and every leaderless one fetches the state of its peers. The log
- * stays cut until the last Raft replica is covered, so a restart doubts them all again.
+ * cut log (core/raft/cut_log.h), and every leaderless one fetches the state of its peers
+ * (node/leaderless/cut_replicas.h). The log stays cut until the last replica is covered, so a
+ * restart doubts them all again.
  */
 #ifndef Q_NODE_CONTROL_LIFECYCLE_CUT_LOG_H
 #define Q_NODE_CONTROL_LIFECYCLE_CUT_LOG_H

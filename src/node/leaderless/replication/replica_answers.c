@@ -57,6 +57,10 @@ void leaderless_replica_answer(struct leaderless_replica *replica,
                                bool with_value)
 {
     struct leaderless_shards *shards = replica->shards;
+    if (replica->life.is_cut && answer_to->node != shards->ctx->self &&
+        !node_has_version(shards->ctx, CLUSTER_VERSION_8)) {
+        return; /* The answer could not say so, and would count toward a quorum. */
+    }
     struct stored_version stored;
     const int err = stored_read(&replica->machine, key, &stored);
     if (err != Q_OK) {
@@ -68,6 +72,7 @@ void leaderless_replica_answer(struct leaderless_replica *replica,
         .map_version = shards->ctx->view.map->version,
         .request = answer_to->request,
         .number = answer_to->number,
+        .is_cut = replica->life.is_cut,
         .applied = *leaderless_replica_vector(replica),
         .record = record_of(shards, &stored.record, with_value),
     };

@@ -60,7 +60,7 @@ node_id leaderless_choose_replica(const struct leaderless_shards *shards,
     return chosen != NODE_NONE ? chosen : groups_guess_leader(shards->groups, request->group, salt);
 }
 
-static bool replica_set_has(const struct replica_set *set, node_id node)
+bool replica_set_has(const struct replica_set *set, node_id node)
 {
     for (size_t i = 0; i < set->count; i++) {
         if (set->nodes[i] == node) {

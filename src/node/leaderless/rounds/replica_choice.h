@@ -29,6 +29,7 @@ struct replica_set {
     node_id nodes[REPLICAS_MAX];
 };
 
+bool replica_set_has(const struct replica_set *set, node_id node);
 /* Does nothing if the set has the node or is full. */
 void replica_set_add(struct replica_set *set, node_id node);
 /* Chooses among the connected replicas that are not excluded, in the order of

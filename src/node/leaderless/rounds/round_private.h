@@ -8,6 +8,7 @@
 #include "core/leaderless/rounds/read_round.h"
 #include "core/leaderless/rounds/write_round.h"
 #include "node/context/context.h"
+#include "node/leaderless/rounds/replica_choice.h"
 #include "node/leaderless/rounds/rounds.h"
 #include "node/leaderless/rounds/write_copy.h"
 #include "node/leaderless/rounds/write_ops.h"
@@ -56,6 +57,7 @@ struct round {
     size_t past_size;         /* Size of the local value, as an estimate of the answers' size. */
     uint64_t values_asked_ms; /* When the query phase last asked for values; 0 = never. */
     struct round_scan *scan;  /* Owned. State of a SCAN, once its initial read is done. */
+    struct replica_set cut;   /* The replicas that have answered with `is_cut`. */
     struct payload *answers[REPLICAS_MAX]; /* Newest record from each of read.places, or NULL. */
     /* `read` is for reads, and `past` is a write's query phase. They come last because they are
      * large and not initialised until used. A write's allocation has no room for `read`. */
@@ -88,9 +90,7 @@ void rounds_read_here(struct leaderless_replica *replica, struct node_request *r
 
 /* round_query.c: runs the query phase. Fetches into the local replica the reachable versions that
  * the write must supersede, and raises round->after. Call it until it returns QUERY_PHASE_DONE. */
-enum query_phase_outcome round_run_query(struct round *round,
-                                         struct leaderless_replica *replica,
-                                         const struct holders *holders);
+enum query_phase_outcome round_run_query(struct round *round, struct leaderless_replica *replica);
 /* Handles an ANSWER to a request of the query phase. */
 void round_take_query_answer(struct round *round,
                              node_id from,
@@ -110,6 +110,8 @@ void round_pass_turn(struct round *round);
 /* Indexes the round by its write's timestamp, so that peers' receipts (confirmations) can find
  * it. */
 void round_await_receipts(struct round *round);
+/* The shard's holders as the round's questions count them: with `is_cut` from their answers. */
+struct holders round_asked_holders(const struct round *round);
 /* Returns the coordinating local replica, or NULL if it has been freed. */
 struct leaderless_replica *round_replica(const struct round *round);
 /* Called when this node is no longer a replica of the shard. Routes the request to another replica,

@@ -77,6 +77,9 @@ static void begin_query(struct round *round, struct leaderless_replica *replica)
     const struct query_answer own = {ctx->self, ctx->view.map->version,
                                      leaderless_replica_vector(replica), stored.time};
     query_phase_answered(&round->past, &own);
+    if (replica->life.is_cut) {
+        replica_set_add(&round->cut, ctx->self);
+    }
     round->past.wants_values =
         stored.size <= SMALL_VALUE_SIZE && (!is_overwrite(round) || crdt_store_is_used(replica));
     round->past_size = stored.size;
@@ -105,9 +108,7 @@ static void query_replicas(struct round *round, const struct holders *holders, u
     }
 }
 
-enum query_phase_outcome round_run_query(struct round *round,
-                                         struct leaderless_replica *replica,
-                                         const struct holders *holders)
+enum query_phase_outcome round_run_query(struct round *round, struct leaderless_replica *replica)
 {
     const uint64_t now_ms = round->shards->ctx->now_ms;
     /* The round that issued this retried write's timestamp has already asked a quorum. */
@@ -122,18 +123,19 @@ enum query_phase_outcome round_run_query(struct round *round,
         }
         begin_query(round, replica);
     }
+    const struct holders holders = round_asked_holders(round);
     const bool covers = is_covered(round, replica);
     const enum query_phase_outcome outcome =
-        query_phase_decide(&round->past, holders, covers, now_ms);
+        query_phase_decide(&round->past, &holders, covers, now_ms);
     if (outcome == QUERY_PHASE_DONE) {
         round->past_stage = QUERY_DONE;
         round->after = round->past.newest > round->after ? round->past.newest : round->after;
     } else if (outcome == QUERY_PHASE_WAITS && query_phase_is_due(&round->past, now_ms)) {
         /* Spare (usually slower) replicas are asked only when the others are late, or may lack
          * writes that the client has seen. */
-        const uint32_t fastest = leaderless_fastest(round->shards, holders);
-        const bool suffice = is_first && covers && holders_suffice(holders, round->level, fastest);
-        query_replicas(round, holders, suffice ? fastest : holders_live(holders));
+        const uint32_t fastest = leaderless_fastest(round->shards, &holders);
+        const bool suffice = is_first && covers && holders_suffice(&holders, round->level, fastest);
+        query_replicas(round, &holders, suffice ? fastest : holders_live(&holders));
     }
     return outcome;
 }

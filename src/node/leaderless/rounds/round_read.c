@@ -265,7 +265,7 @@ static enum read_outcome evaluate_answers(struct round *round, const struct hold
  * to repair. */
 static struct holders holders_to_ask(const struct round *round)
 {
-    struct holders holders = leaderless_holders(round->shards, round->request->group);
+    struct holders holders = round_asked_holders(round);
     size_t next = 0;
     for (size_t i = 0; i < holders.count && round->level == LEADERLESS_QUORUM; i++) {
         const struct holder holder = holders.members[i];
@@ -280,10 +280,14 @@ static struct holders holders_to_ask(const struct round *round)
 bool round_advance_read(struct round *round)
 {
     struct leaderless_replica *replica = round_replica(round);
-    const struct holders holders = holders_to_ask(round);
     if (replica == NULL) {
         return false;
     }
+    if (replica->life.is_cut && !round->is_begun) {
+        /* The local answer comes during this call, too late for `holders`. */
+        replica_set_add(&round->cut, round->shards->ctx->self);
+    }
+    const struct holders holders = holders_to_ask(round);
     if (round->scan != NULL) {
         return round_advance_scan(round, replica);
     }

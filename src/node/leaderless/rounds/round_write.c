@@ -134,7 +134,7 @@ static bool begin_write(struct round *round,
     group_commit_note_write(round->shards->groups);
     /* A replica that is sealed for a reshard writes nothing, so it skips the query phase. */
     const enum query_phase_outcome past =
-        replica->life.sealed == 0 ? round_run_query(round, replica, holders) : QUERY_PHASE_DONE;
+        replica->life.sealed == 0 ? round_run_query(round, replica) : QUERY_PHASE_DONE;
     if (past == QUERY_PHASE_UNAVAILABLE) {
         round_refuse(round, ERROR_NOREPLICAS,
                      "too few replicas have answered in time; nothing was done");

@@ -170,6 +170,15 @@ struct leaderless_replica *round_replica(const struct round *round)
     return groups_leaderless(round->shards->groups, round->request->group);
 }
 
+struct holders round_asked_holders(const struct round *round)
+{
+    struct holders holders = leaderless_holders(round->shards, round->request->group);
+    for (size_t i = 0; i < holders.count && round->cut.count > 0; i++) {
+        holders.members[i].is_cut = replica_set_has(&round->cut, holders.members[i].node);
+    }
+    return holders;
+}
+
 void round_finish(struct round *round, struct bytes reply)
 {
     struct leaderless_shards *shards = round->shards;
@@ -216,9 +225,10 @@ bool round_refuse_short(struct round *round, const struct holders *holders)
     }
     Q_MARK(LEADERLESS_UNAVAILABLE);
     round_refuse(round, ERROR_NOREPLICAS,
-                 "level %s needs more replicas of the shard than can be reached (%zu of %zu); "
+                 "level %s needs more replicas of the shard than can be reached (%zu of %zu%s); "
                  "nothing was done",
-                 LEVELS[round->level], live, holders->count);
+                 LEVELS[round->level], live, holders->count,
+                 round->cut.count > 0 ? ", and this node's log was cut short" : "");
     return true;
 }
 
@@ -631,6 +641,9 @@ void rounds_answered(struct leaderless_shards *shards,
                      const struct leaderless_message *message)
 {
     struct round *round = find_round(shards, message->request);
+    if (round != NULL && message->is_cut) {
+        replica_set_add(&round->cut, from);
+    }
     if (round != NULL && round->is_write) {
         round_take_query_answer(round, from, message);
         advance_round(round);

@@ -33,6 +33,19 @@ TEST(a_quorum_is_more_than_half)
     EXPECT(!holders_suffice(&nobody, LEADERLESS_ALL, 0));
 }
 
+TEST(a_cut_replica_counts_toward_a_quorum_only_if_all_have_answered)
+{
+    struct holders three = holders_of(3, 7, 0);
+    three.members[0].is_cut = true;
+    EXPECT(!holders_suffice(&three, LEADERLESS_QUORUM, 1 | 2));
+    EXPECT(holders_suffice(&three, LEADERLESS_QUORUM, 2 | 4));
+    EXPECT(holders_suffice(&three, LEADERLESS_CAUSAL, 1));
+    three.members[1].is_cut = true;
+    three.members[2].is_cut = true;
+    EXPECT(!holders_suffice(&three, LEADERLESS_QUORUM, 2 | 4));
+    EXPECT(holders_suffice(&three, LEADERLESS_QUORUM, 7));
+}
+
 TEST(while_replicas_are_exchanged_both_sets_must_agree)
 {
     const struct holders joint = holders_of(4, 7, 14);          /* 1 2 3, to be 2 3 4. */

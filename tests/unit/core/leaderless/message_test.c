@@ -229,6 +229,20 @@ TEST(a_stretch_that_asks_for_receipts_has_a_kind_byte_of_its_own)
     }
 }
 
+TEST(the_answer_of_a_cut_replica_has_a_kind_byte_of_its_own)
+{
+    uint8_t record[64];
+    struct leaderless_message message = message_of(LEADERLESS_MSG_ANSWER, record);
+    for (int is_cut = 0; is_cut <= 1; is_cut++) {
+        message.is_cut = is_cut == 1;
+        const struct sample sample = encode(&message, 4);
+        struct leaderless_message back;
+        EXPECT(sample.bytes[0] == (message.is_cut ? 17 : 7));
+        REQUIRE(decode(&sample, sample.size, &back) == Q_OK);
+        EXPECT(back.kind == LEADERLESS_MSG_ANSWER && back.is_cut == message.is_cut);
+    }
+}
+
 TEST(random_receipts_are_read_back_in_order)
 {
     struct prng prng;
