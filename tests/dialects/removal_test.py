@@ -11,6 +11,7 @@ import urllib.request
 from view_cluster import SETTLE_S, Client, Partitioned, Sharded, host_of
 
 from harness import QUORATE, Serve, case, contains, equal, expect, http_get, main, run, wait_until
+from helpers import released
 
 # Longer than both profiles wait for a silent node, and than MEMBER_PROBE_VALID_MS.
 SILENCE_S = 4.5
@@ -104,6 +105,33 @@ def short_partition():
         for node in (1, 2):
             equal(cluster.key(node, "GET", next(key for key in keys if groups[key] == 1), None)[0],
                   503)
+        equal(cluster.remove(1, 3), (200, {"msg": "success", "number_of_partitions": 1}))
+        client.read_back(2, keys)
+
+
+@case("partitioned: a short partition of the previous release gets K copies once finalized")
+def short_partition_after_upgrade():
+    with Partitioned((1, 2, 3), 2) as cluster:
+        cluster.form(released.program())
+        client = Client(cluster)
+        keys = client.fill(1, 20)
+        for node in cluster.first:
+            cluster.processes[node].stop()
+            cluster.start(node)
+            cluster.wait_until_stable(cluster.first)
+            client.fill(node, 20)
+            for other in cluster.first:
+                client.read_back(other, keys)
+
+        def copies():
+            return {len(shard["replicas"]) for shard in cluster.native(1, "/v1/cluster")["shards"]
+                    if shard["keyspace"] == "partitioned"}
+        equal(copies(), {1, 2})
+        wait_until(lambda: "at version 8" in tool(cluster, 1, "upgrade", "finalize"), SETTLE_S,
+                   "the upgrade is finalized")
+        wait_until(lambda: copies() == {2}, SETTLE_S, "each partition has two replicas")
+        equal(cluster.groups(1), {0: [1, 2], 1: [3]})
+        cluster.kill(3)
         equal(cluster.remove(1, 3), (200, {"msg": "success", "number_of_partitions": 1}))
         client.read_back(2, keys)
 
