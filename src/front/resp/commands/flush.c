@@ -202,7 +202,7 @@ static bool add_keyspace(struct flushing *flushing,
                          struct call *call,
                          const struct cluster_keyspace *keyspace)
 {
-    if (keyspace->next_count > 0) {
+    if (keyspace->engine != CLUSTER_ENGINE_RAFT && keyspace->next_count > 0) {
         resp_print_error_format(call->out, "TRYAGAIN",
                                 "keyspace '%s' is being resharded; nothing was done",
                                 keyspace->name.text);
