@@ -43,8 +43,9 @@ static void append_command(struct buf *body, const struct sequence_call *call, u
     struct buf words = {0};
     sequencer_append_call(&words, call, width);
     buf_append_text(body, "[\"");
-    for (size_t i = 0; i < buf_size(&words); i++) {
-        const uint8_t *at = buf_bytes(&words).data + i;
+    const struct bytes text = buf_bytes(&words);
+    for (size_t i = 0; i < text.size; i++) {
+        const uint8_t *at = text.data + i;
         if (*at == ' ' || *at == '\t') {
             buf_append_text(body, *at == ' ' ? "\",\"" : " ");
         } else {

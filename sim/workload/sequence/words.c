@@ -115,8 +115,9 @@ static void append_script(struct buf *out, const struct sequence_command *comman
         buf_clear(&words);
         sequencer_append_step(&words, &command->steps[i], width);
         unsigned count = 1;
-        for (size_t at = 0; at < buf_size(&words); at++) {
-            count += buf_bytes(&words).data[at] == ' ';
+        const struct bytes text = buf_bytes(&words);
+        for (size_t at = 0; at < text.size; at++) {
+            count += text.data[at] == ' ';
         }
         buf_append_format(out, " %u ", count);
         buf_append(out, buf_bytes(&words));

@@ -53,10 +53,10 @@ struct user_change {
 
     struct map_change proposal;
     bool was_proposed;
-    uint64_t made_for;
+    bool may_revoke; /* An existing user is changed or deleted. */
     unsigned stale_count;
+    uint64_t made_for;
     uint64_t until_ms;    /* Deadline of the wait for a map. */
-    bool may_revoke;      /* An existing user is changed or deleted. */
     uint64_t asked_at_ms; /* When the other nodes were last asked for their maps' versions. */
 };
 

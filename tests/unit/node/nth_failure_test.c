@@ -9,7 +9,9 @@
 #include "harness/rescue_world.h"
 #include "harness/root_world.h"
 #include "node/control/backup/page_spool.h"
+#include "node/control/map/handover_file.h"
 #include "node/raft/snapshot/message.h"
+#include "store/wal/wal.h"
 
 #include <string.h>
 
@@ -122,7 +124,16 @@ static void spoil_end(struct fault_world *f)
     files->close(files->context, file);
 }
 
-/* Several segments, a torn batch, and more spares than a node keeps. */
+static void leave_junk(const struct files *files, const char *path)
+{
+    struct file *file = NULL;
+    REQUIRE(files->open(files->context, path, true, &file) == Q_OK);
+    const struct bytes junk = bytes_of_text("long enough to be read as a trailer");
+    REQUIRE(files->write(files->context, file, 0, junk) == Q_OK);
+    files->close(files->context, file);
+}
+
+/* Several segments, a torn batch, more spares than a node keeps, and a file to set aside. */
 static void prepare_restart(struct fault_world *f)
 {
     fault_world_start(f, 1);
@@ -133,13 +144,10 @@ static void prepare_restart(struct fault_world *f)
     const struct files *files = &f->disks[1].files;
     for (int i = 0; i < 4; i++) {
         char path[32];
-        struct file *file = NULL;
         (void)snprintf(path, sizeof path, "wal/spare-%d", 70 + i);
-        REQUIRE(files->open(files->context, path, true, &file) == Q_OK);
-        const struct bytes junk = bytes_of_text("long enough to be read as a trailer");
-        REQUIRE(files->write(files->context, file, 0, junk) == Q_OK);
-        files->close(files->context, file);
+        leave_junk(files, path);
     }
+    leave_junk(files, HANDOVER_PREFIX "1" HANDOVER_PENDING);
     spoil_end(f);
     f->victim = 1;
 }
@@ -383,7 +391,8 @@ static void expect_a_clear_error(const struct fault_world *f)
         names_file(f->error, "VERSION") || names_file(f->error, "known-cluster") ||
         names_file(f->error, "founding") || names_file(f->error, "abandoned") ||
         names_file(f->error, "clusters") || names_file(f->error, "archives") ||
-        names_file(f->error, "file removed") || names_file(f->error, "file failover");
+        names_file(f->error, HANDOVER_PREFIX) || names_file(f->error, "file removed") ||
+        names_file(f->error, "file failover");
     const bool is_clear = names_something && (names_file(f->error, seen.first_path) ||
                                               names_file(f->error, seen.last_path));
     if (!is_clear) {
@@ -666,6 +675,61 @@ TEST(no_failing_disk_call_makes_a_backups_spool_return_a_wrong_page)
         EXPECT(is_reached || count == SPOOLED_PAGES);
         fault_files_deinit(&disk);
     }
+}
+
+/* Returns whether the file could be read. One that is listed must be whole. */
+static bool read_saved_writes(struct node_context *ctx, struct fault_files *disk, bool is_stored)
+{
+    struct handover_files found;
+    if (handover_file_list(ctx->files, &found) != Q_OK) {
+        return false;
+    }
+    REQUIRE(!is_stored || found.sendable_count == 1);
+    char name[HANDOVER_NAME_SIZE];
+    handover_file_name(found.first, HANDOVER_PENDING, name);
+    struct buf frame = {0};
+    uint64_t offset = 0;
+    const int err = handover_file_read(ctx->files, name, &offset, &frame);
+    const bool has_failed = disk->fail_at != 0 && disk->operations >= disk->fail_at;
+    REQUIRE(found.sendable_count == 0 || (err == Q_OK ? buf_size(&frame) > 0 : has_failed));
+    buf_deinit(&frame);
+    return err == Q_OK;
+}
+
+TEST(no_failing_disk_call_leaves_half_a_file_of_removed_writes)
+{
+    static struct fault_world f;
+    bool is_reached = true;
+    for (uint64_t call = 1; is_reached; call++) {
+        fault_world_prepare(&f, 1);
+        fault_world_start(&f, 1);
+        fault_world_settle(&f);
+        f.victim = 1;
+        struct node_context *ctx = f.world.places[1].node->ctx;
+        struct fault_files *disk = &f.disks[1];
+        arm(&f, FAILING_FILES, call, &modes[1]);
+        const struct handover_head head = {0};
+        const bool is_stored = handover_file_store(ctx, &head, true, NULL, NULL, 0) == Q_OK;
+        const bool is_read = read_saved_writes(ctx, disk, is_stored);
+        is_reached = disk->operations >= call;
+        EXPECT(is_reached || is_read);
+        disarm(&f);
+        EXPECT(read_saved_writes(ctx, disk, is_stored) || !is_stored);
+        fault_world_close(&f);
+    }
+}
+
+TEST(a_log_stays_cut_while_its_mark_cannot_be_removed)
+{
+    static struct fault_world f;
+    fault_world_prepare(&f, 1);
+    prepare_running(&f);
+    struct wal *wal = f.world.places[1].node->ctx->wal;
+    arm(&f, FAILING_FILES, 1, &modes[0]);
+    EXPECT(wal_forget_cut(wal) != Q_OK && wal_is_cut(wal));
+    EXPECT(wal_forget_cut(wal) == Q_OK && !wal_is_cut(wal));
+    disarm(&f);
+    fault_world_close(&f);
 }
 
 /* RocksDB puts a flush off while it stops writes; that is no failure. */

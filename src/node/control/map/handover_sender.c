@@ -210,7 +210,7 @@ void handover_start(struct control *control)
     handover_stop(control);
     const int err = handover_file_list(ctx->files, &found);
     if (err != Q_OK) {
-        node_fail(ctx, err, "listing the data directory failed");
+        node_fail(ctx, err, "looking for the files " HANDOVER_PREFIX "* failed");
         return;
     }
     control->metadata->has_set_aside = found.aside_count > 0;
