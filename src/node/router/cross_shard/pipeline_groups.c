@@ -16,6 +16,10 @@
 /* This many reads in a row, or writes with short replies, are cheaper outside a group of rows. It
  * is also the limit on the single-shard writes that a group includes between two transactions. */
 #define STREAK_MAX 16
+/* A group enters a cache in one step, so it must stay below this fraction of the quota. */
+#define QUOTA_PARTS 32
+/* From this quota on, the largest group does. */
+#define AMPLE_QUOTA ((uint64_t)QUOTA_PARTS << 20)
 
 bool request_shows_version(const struct node_request *request)
 {
@@ -44,13 +48,22 @@ static bool fits_commands(const struct node_context *ctx, const struct node_requ
            node_has_version(ctx, CLUSTER_VERSION_8);
 }
 
+static bool is_small_for_quota(const struct node_context *ctx, const struct node_request *request)
+{
+    const struct cluster_keyspace *keyspace = node_keyspace(ctx, request->request.keyspace);
+    return keyspace == NULL || keyspace->eviction == EVICTION_NONE ||
+           keyspace->quota >= AMPLE_QUOTA ||
+           request->body_size <= keyspace->quota / QUOTA_PARTS / GROUP_MEMBERS_MAX;
+}
+
 static bool fits(const struct node_context *ctx,
                  const struct node_request *request,
                  enum pipeline_group kind)
 {
     const struct request *asked = &request->request;
     if (!lanes_span_shards(request) || request->body_size > MEMBER_SIZE_MAX ||
-        request->stamped != NULL || !request_may_be_member(ctx, request, kind)) {
+        request->stamped != NULL || !request_may_be_member(ctx, request, kind) ||
+        !is_small_for_quota(ctx, request)) {
         return false;
     }
     if (kind == PIPELINE_COMMANDS) {
