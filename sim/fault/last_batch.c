@@ -96,7 +96,7 @@ static bool rot_segment(struct host *host, struct file *file, uint64_t segment, 
         WAL_BATCH_HEADER_SIZE + (prng_chance(prng, 1, 4) ? 0 : last.body_size);
     const uint64_t at = last.at.offset + prng_below(prng, spoiled_size);
     const struct bytes found = wal_reader_bytes(&reader, at, last.at.segment != 0 ? 1 : 0);
-    const uint8_t flipped = found.size > 0 ? found.data[0] ^ (uint8_t)(1U << at % 8) : 0;
+    const uint8_t flipped = (uint8_t)(found.size > 0 ? found.data[0] ^ 1U << at % 8 : 0);
     wal_reader_deinit(&reader);
     return found.size > 0 &&
            files->write(files->context, file, at, bytes_of(&flipped, 1)) == Q_OK &&

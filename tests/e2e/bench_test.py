@@ -62,7 +62,7 @@ def cluster():
     with systems.Quorate(3, 0, shards=6, options=["--prefer-leader-ms", 0]) as nodes:
         def forwarded(port, *flags):
             before = nodes.total("quorate_requests_forwarded_total")
-            equal(bench(port, "--fill", "--keys", 600, "--pipeline", 4, *flags)["operations"], 600)
+            equal(bench(port, "--fill", "--keys", 600, "--pipeline", 3, *flags)["operations"], 600)
             return nodes.total("quorate_requests_forwarded_total") - before
         leaders = wait_until(nodes.leaders, 30, "leaders")
         port = nodes.resp(min(nodes.all_nodes(), key=leaders.count))

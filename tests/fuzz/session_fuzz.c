@@ -426,6 +426,21 @@ void node_ask_silent(struct control *control)
     (void)control;
 }
 
+node_id node_ask_outdated(struct control *control, uint64_t version, uint64_t *asked_at_ms)
+{
+    (void)control;
+    (void)version;
+    (void)asked_at_ms;
+    return NODE_NONE;
+}
+
+node_id node_outdated_leader(const struct control *control, uint64_t version)
+{
+    (void)control;
+    (void)version;
+    return NODE_NONE;
+}
+
 void node_load(const struct node *node, struct node_load *out_load)
 {
     (void)node;

@@ -171,7 +171,7 @@ static void take_frame(struct source *source, const struct frame *frame)
     } else if ((frame->flags & FRAME_GREETING) != 0 && guard != NULL) {
         guard->receive(guard->context, NODE_NONE, &source->greeting, frame, &source->carrier.out);
         connection_wake(source->carrier.connection);
-    } else if (!greeting_trusts(&source->greeting, guard, frame)) {
+    } else if (guard != NULL && !greeting_trusts(&source->greeting, guard, frame)) {
         take_from_stranger(source, frame);
     } else {
         source->cluster_id = frame->cluster_id;

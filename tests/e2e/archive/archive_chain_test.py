@@ -328,7 +328,7 @@ def swapped():
             client.ok("SET", "key", 1)
             with Archiver(url_of(cluster)) as archiver:
                 archiver.stop()
-            for command in (["FLUSHDB"], ["SWAPDB", 0, 1], ["FLUSHDB"]):
+            for command in (["FLUSHDB"], ["SWAPDB", 0, 1], ["SET", "key", 2], ["FLUSHDB"]):
                 client.ok(*command)
                 now_ms()
         with archiver:

@@ -74,6 +74,7 @@ def listing():
             archiver.quorate("keyspace", "create", "shop", "--shards", 2, "--cross-shard", "refuse")
             with Resp(cluster.resp(1)) as client:
                 client.ok("SELECT", "shop")
+                client.ok("SET", "stock", 4)
                 client.ok("FLUSHDB")
                 client.ok("SET", "stock", 5)
             archiver.quorate("keyspace", "drop", "shop", "--force")

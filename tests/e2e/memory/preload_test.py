@@ -33,6 +33,7 @@ def ask(nodes, node, commands, database=0):
     replies = []
     with Resp(nodes.resp(node), LIMIT_S) as client:
         client.ok("SELECT", database)
+        client.ok("CLIENT", "ORDER", "SHARD")  # A restart would apply a group's last commit.
         for start in range(0, len(commands), 500):
             batch = commands[start:start + 500]
             client.send(b"".join(encode(*words) for words in batch))
