@@ -699,16 +699,14 @@ static bool read_saved_writes(struct node_context *ctx, struct fault_files *disk
 TEST(no_failing_disk_call_leaves_half_a_file_of_removed_writes)
 {
     static struct fault_world f;
+    static const struct handover_head head;
     bool is_reached = true;
     for (uint64_t call = 1; is_reached; call++) {
         fault_world_prepare(&f, 1);
-        fault_world_start(&f, 1);
-        fault_world_settle(&f);
-        f.victim = 1;
+        prepare_running(&f);
         struct node_context *ctx = f.world.places[1].node->ctx;
         struct fault_files *disk = &f.disks[1];
         arm(&f, FAILING_FILES, call, &modes[1]);
-        const struct handover_head head = {0};
         const bool is_stored = handover_file_store(ctx, &head, true, NULL, NULL, 0) == Q_OK;
         const bool is_read = read_saved_writes(ctx, disk, is_stored);
         is_reached = disk->operations >= call;

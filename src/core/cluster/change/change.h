@@ -129,7 +129,6 @@ struct cluster_command {
      * without the list, guests and their replacements stay guests. Placed: the leaving nodes that
      * have not passed their writes on, which the map then awaits. */
     struct cluster_members marked;
-    bool has_marked;
     /* Create, reshard: dead nodes, which get no replica at first. */
     node_id dead[CLUSTER_NODES_MAX];
     /* Finalize, since cluster version 8: keyspaces that keep their replication factor. */
@@ -137,6 +136,7 @@ struct cluster_command {
     uint16_t passed;          /* Passed: the hash slots below this one are migrated. */
     uint16_t cluster_version; /* Finalize. */
     uint8_t dead_count;
+    bool has_marked;
     bool is_forced;           /* Drop: even if the keyspace has keys. */
     struct cluster_user user; /* Set user; delete user: its name. */
 };

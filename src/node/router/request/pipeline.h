@@ -80,10 +80,10 @@ struct pipeline {
      * wait. */
     uint32_t announcing_count;
     group_id announcing_group;
+    uint32_t window; /* Held requests to release together; restarts at 1 after a rejection. */
     /* The lane of all requests since the lanes were empty, if there is just one. */
     uint64_t only_lane;
-    uint32_t window; /* Held requests to release together; restarts at 1 after a rejection. */
-    uint64_t id;     /* 0 = not used yet. */
+    uint64_t id; /* 0 = not used yet. */
     /* The ticket of the last request that has entered, and of the last that a halt lets run. */
     uint64_t last_ticket;
     uint64_t halted_after;
