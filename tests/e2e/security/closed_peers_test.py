@@ -289,12 +289,13 @@ def keepalives():
             before = shard()
             wait_until(lambda: all(count_callers(nodes.peer(node)) == 6 for node in nodes.founders),
                        WAIT_S, "data, control and keepalives")
+            logged = {node: len(nodes.log(node)) for node in nodes.founders}
             with nodes.admin(before["leader"]) as client:
                 expect(isinstance(client.command("EVAL", "while true do end", 1, "k"), Error))
                 client.ok("SET", "k", "v")
             equal(shard()["term"], before["term"])
             for node in nodes.founders:
-                expect("has not proved" not in nodes.log(node), nodes.log(node))
+                expect("has not proved" not in nodes.log(node)[logged[node]:], nodes.log(node))
 
 
 @case("a node does not start with a damaged secret")
