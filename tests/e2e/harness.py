@@ -24,6 +24,7 @@ import socket
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 import traceback
 
@@ -51,6 +52,7 @@ _directories = []
 _reported = set()
 _limits = []
 _recent_ports = collections.deque(maxlen=100)  # Given out, and perhaps not bound yet.
+_ports_lock = threading.Lock()
 _libc = ctypes.CDLL(None, use_errno=True)
 
 
@@ -336,11 +338,12 @@ def free_base_port(nodes=3, options=()):
         # Not from the seed: tests that run at the same time would pick the same ports.
         base = random.SystemRandom().randrange(11000, 21000, 10)
         firsts = [base + 10 * i + offset for i in range(nodes) for offset in cell_offsets(options)]
-        if set(firsts).isdisjoint(_recent_ports) and all(
-                is_free(first + k + above)
-                for first in firsts for k in range(5) for above in (0, 10000)):
-            _recent_ports.extend(firsts)
-            return base
+        with _ports_lock:
+            if set(firsts).isdisjoint(_recent_ports) and all(
+                    is_free(first + k + above)
+                    for first in firsts for k in range(5) for above in (0, 10000)):
+                _recent_ports.extend(firsts)
+                return base
     raise AssertionError("no free ports")
 
 
