@@ -4,7 +4,7 @@
 void check_loyal(struct oracle *oracle, const struct raft *raft, size_t outbox_before)
 {
     for (size_t i = outbox_before; i < raft->outbox_count; i++) {
-        const struct raft_message *reply = &raft->outbox[i].message;
+        const struct raft_message *reply = &raft->outbox[i];
         const bool is_vote =
             reply->kind == RAFT_MSG_VOTE_REPLY || reply->kind == RAFT_MSG_PRE_VOTE_REPLY;
         if (is_vote && !reply->reject) {

@@ -24,7 +24,7 @@ void check_told(struct oracle *oracle, const struct raft *raft, const struct raf
         return;
     }
     for (size_t i = 0; i < raft->outbox_count; i++) {
-        const struct raft_message *reply = &raft->outbox[i].message;
+        const struct raft_message *reply = &raft->outbox[i];
         if (reply->kind == owed && reply->to == message->from && reply->term == raft->hard.term) {
             return;
         }

@@ -97,13 +97,14 @@ static void collect_outbox(struct raft *raft, struct collector *out)
     const bool saved = !must_save(raft);
     size_t kept = 0;
     for (size_t i = 0; i < raft->outbox_count; i++) {
-        const struct raft_outgoing *outgoing = &raft->outbox[i];
-        if (!has_room(out) || (outgoing->gated && !saved)) {
-            raft->outbox[kept++] = *outgoing;
+        const bool is_gated = raft->is_gated[i];
+        if (!has_room(out) || (is_gated && !saved)) {
+            raft->is_gated[kept] = is_gated;
+            raft->outbox[kept++] = raft->outbox[i];
             continue;
         }
-        struct raft_effect *effect = add_send(out, &outgoing->message);
-        effect->after_save = outgoing->gated ? newest_save(raft) : 0;
+        struct raft_effect *effect = add_send(out, &raft->outbox[i]);
+        effect->after_save = is_gated ? newest_save(raft) : 0;
     }
     raft->outbox_count = kept;
 }

@@ -78,7 +78,8 @@ void raft_send(struct raft *raft, struct raft_message message, bool gated)
     if (message.term == 0) {
         message.term = raft->hard.term;
     }
-    raft->outbox[raft->outbox_count++] = (struct raft_outgoing){.message = message, .gated = gated};
+    raft->is_gated[raft->outbox_count] = gated;
+    raft->outbox[raft->outbox_count++] = message;
 }
 
 void raft_append_entry(struct raft *raft, const struct raft_entry *entry)

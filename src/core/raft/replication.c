@@ -59,10 +59,10 @@ static void acknowledge_append(struct raft *raft, node_id leader, raft_index ind
 {
     const raft_index session = raft->leader_session;
     for (size_t i = raft->outbox_count; i > 0; i--) {
-        struct raft_message *waiting = &raft->outbox[i - 1].message;
+        struct raft_message *waiting = &raft->outbox[i - 1];
         /* A reply that only tells our term to an outdated sender waits for no save, and is not
          * reused. */
-        if (raft->outbox[i - 1].gated && waiting->kind == RAFT_MSG_APPEND_REPLY &&
+        if (raft->is_gated[i - 1] && waiting->kind == RAFT_MSG_APPEND_REPLY &&
             waiting->to == leader && !waiting->reject && waiting->term == raft->hard.term) {
             Q_MARK_IF(RAFT_ACK_RAISED, index > waiting->index);
             waiting->index = index > waiting->index ? index : waiting->index;

@@ -22,11 +22,6 @@ enum raft_step_down { RAFT_STEP_DOWN_NONE, RAFT_STEP_DOWN_QUORUM, RAFT_STEP_DOWN
 #define RAFT_OUTBOX_MAX 22 /* Replies waiting for collect; beyond it messages are dropped. */
 #define RAFT_SAVES_MAX  40 /* SAVE effects in flight; at the limit collect emits none. */
 
-struct raft_outgoing {
-    struct raft_message message;
-    bool gated; /* Waits for the newest SAVE at the time of raft_collect. */
-};
-
 /* One SAVE in flight. Saves complete in order, so its completion makes the log durable up to
  * `last_index`. A truncation lowers `last_index` of every save in flight, so that a late completion
  * never marks a newer tail durable, even if the same entries were appended again (the ABA
@@ -130,7 +125,9 @@ struct raft {
     bool skips_pre_vote;  /* See timer.h. */
     bool is_fenced;       /* Quarantined; see raft_quarantine. */
 
-    struct raft_outgoing outbox[RAFT_OUTBOX_MAX];
+    /* Whether the outbox's message at that place waits for the newest SAVE at raft_collect. */
+    bool is_gated[RAFT_OUTBOX_MAX];
+    struct raft_message outbox[RAFT_OUTBOX_MAX];
     size_t outbox_count;
     uint64_t dropped_messages; /* For metrics. */
     bool role_changed;

@@ -112,9 +112,8 @@ static const struct raft_message *queued_reply(const struct raft_trace *trace,
                                                const struct raft *raft,
                                                node_id to)
 {
-    const struct raft_message *last = raft->outbox_count > trace->outbox_count
-                                          ? &raft->outbox[raft->outbox_count - 1].message
-                                          : NULL;
+    const struct raft_message *last =
+        raft->outbox_count > trace->outbox_count ? &raft->outbox[raft->outbox_count - 1] : NULL;
     return last != NULL && last->to == to ? last : NULL;
 }
 

@@ -80,7 +80,7 @@ TEST(what_is_freed_is_acknowledged_and_what_is_acknowledged_is_soon_free)
 /* A thousand idle groups must cost a few megabytes, not tens. */
 TEST(a_replica_is_small)
 {
-    EXPECT(sizeof(struct raft) <= 8192 + sizeof(struct raft_cut));
+    EXPECT(sizeof(struct raft) <= 8192);
     (void)fprintf(stderr, "# struct raft %zu bytes, of which %zu progress\n", sizeof(struct raft),
                   sizeof(struct raft_progress) * REPLICAS_MAX);
 }

@@ -187,7 +187,7 @@ TEST(a_leader_that_falls_silent_or_whose_disk_hangs_is_reported)
 
 static void reply(struct raft *raft, enum raft_message_kind kind, bool reject, raft_term term)
 {
-    raft->outbox[raft->outbox_count++].message =
+    raft->outbox[raft->outbox_count++] =
         (struct raft_message){.kind = kind, .to = 2, .term = term, .reject = reject};
 }
 
