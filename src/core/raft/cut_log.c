@@ -38,7 +38,16 @@ void raft_cut_forget_logs(struct raft *raft)
 
 void raft_recover_cut(struct raft *raft)
 {
-    raft->cut = (struct raft_cut){.is_up = true, .voted_term = raft->hard.term};
+    /* The lost batch may have begun a candidacy, of which no other voter need know. */
+    raft->cut = (struct raft_cut){.is_up = true, .voted_term = raft->hard.term + 1};
+}
+
+void raft_cut_skip_terms(struct raft *raft)
+{
+    /* Until all have told, one of them may lead, and a higher term would depose it. */
+    if (raft->cut.is_up && raft->cut.voted_term > raft->hard.term && have_all_told(raft)) {
+        raft_become_follower(raft, raft->cut.voted_term, NODE_NONE);
+    }
 }
 
 void raft_cut_waive(struct raft *raft, node_id id)
@@ -71,17 +80,16 @@ void raft_cut_note_request(struct raft *raft, const struct raft_message *request
     }
     if (!sender->has_told) {
         sender->has_told = true;
-        /* A lost vote was for a candidate that has had its term since. */
-        cut->voted_term =
-            max_u64(cut->voted_term, request->term - (request->kind == RAFT_MSG_PRE_VOTE));
+        /* A lost vote may be in the term after the sender's, which a pre-vote names: the sender
+         * may have lost its candidacy too, or this replica have stood on learning its term. */
+        cut->voted_term = max_u64(cut->voted_term, request->term);
         if (raft->is_fenced) {
             raft_restart_election_timer(raft); /* The others may yet elect one of themselves. */
         }
     }
+    raft_cut_skip_terms(raft);
     const bool stands = raft->role == RAFT_PRE_CANDIDATE || raft->role == RAFT_CANDIDATE;
-    if (cut->is_up && cut->voted_term > raft->hard.term) {
-        raft_become_follower(raft, cut->voted_term, NODE_NONE);
-    } else if (stands && !raft_may_campaign(raft)) {
+    if (stands && !raft_may_campaign(raft)) {
         raft_become_follower(raft, raft->hard.term, NODE_NONE);
     }
 }

@@ -181,6 +181,7 @@ void raft_campaign(struct raft *raft, bool forced)
 {
     Q_CHECK(raft->role != RAFT_LEADER);
     Q_CHECK(raft_may_campaign(raft));
+    raft_cut_skip_terms(raft);
     raft_draw_election_timeout(raft);
     raft_restart_election_timer(raft);
     /* A node whose disk is stuck could win but never commit. A full ring buffer has no room for the

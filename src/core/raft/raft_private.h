@@ -51,6 +51,8 @@ bool raft_leader_is_alive(const struct raft *raft);
 
 /* Call for every VOTE and PRE_VOTE, before it is handled. */
 void raft_cut_note_request(struct raft *raft, const struct raft_message *request);
+/* Enters the last term in which a vote may have been lost, once all voters have told. */
+void raft_cut_skip_terms(struct raft *raft);
 /* Call while the log is cut, for each message of the current leader. */
 void raft_cut_note_leader(struct raft *raft, const struct raft_message *message);
 /* Call when there is a leader, which changes the members' logs. */

@@ -45,6 +45,7 @@ TEST(it_votes_only_for_the_most_complete_log_once_all_voters_have_told)
     start(3, true);
     EXPECT(!grants(RAFT_MSG_PRE_VOTE, 2, 6, 2));
     EXPECT(!grants(RAFT_MSG_VOTE, 2, 6, 2));
+    EXPECT(!grants(RAFT_MSG_PRE_VOTE, 3, 6, 3));
     EXPECT(grants(RAFT_MSG_PRE_VOTE, 3, 7, 3));
     EXPECT(!grants(RAFT_MSG_PRE_VOTE, 2, 7, 2));
     EXPECT(!grants(RAFT_MSG_VOTE, 2, 7, 2));
@@ -55,9 +56,23 @@ TEST(it_does_not_vote_in_a_term_in_which_its_vote_may_be_lost)
 {
     start(3, true);
     EXPECT(!grants(RAFT_MSG_PRE_VOTE, 2, 8, 2));
-    EXPECT(one.raft.hard.term == 7);
+    EXPECT(one.raft.hard.term == 5); /* Node 3 may be the leader. */
     EXPECT(!grants(RAFT_MSG_VOTE, 3, 7, 2));
-    EXPECT(grants(RAFT_MSG_VOTE, 3, 8, 2));
+    EXPECT(one.raft.hard.term == 8);
+    EXPECT(!grants(RAFT_MSG_VOTE, 3, 8, 2));
+    EXPECT(grants(RAFT_MSG_VOTE, 3, 9, 2));
+}
+
+TEST(it_skips_the_term_of_a_candidacy_that_nobody_remembers)
+{
+    start(3, true);
+    EXPECT(!grants(RAFT_MSG_PRE_VOTE, 2, 5, 2));
+    EXPECT(!grants(RAFT_MSG_PRE_VOTE, 3, 5, 2));
+    EXPECT(!grants(RAFT_MSG_VOTE, 3, 6, 2));
+    EXPECT(grants(RAFT_MSG_VOTE, 3, 7, 2));
+    /* A sole voter may have led term 6, and sent entries of it to a learner. */
+    start(1, true);
+    EXPECT(campaigns() == RAFT_CANDIDATE && one.raft.hard.term == 7);
 }
 
 TEST(it_stands_only_with_the_most_complete_log_and_a_sole_voter_does_at_once)
@@ -65,7 +80,7 @@ TEST(it_stands_only_with_the_most_complete_log_and_a_sole_voter_does_at_once)
     start(3, true);
     EXPECT(!grants(RAFT_MSG_PRE_VOTE, 2, 6, 1));
     EXPECT(campaigns() == RAFT_PRE_CANDIDATE);
-    EXPECT(grants(RAFT_MSG_PRE_VOTE, 3, 6, 3));
+    EXPECT(!grants(RAFT_MSG_PRE_VOTE, 3, 6, 3));
     EXPECT(campaigns() == RAFT_PRE_CANDIDATE);
     /* Node 3 has crashed, and lost what it had not saved. */
     EXPECT(!grants(RAFT_MSG_PRE_VOTE, 3, 6, 2));
@@ -90,9 +105,10 @@ TEST(a_waived_voter_is_not_waited_for_whatever_it_has_told)
     start(3, true);
     EXPECT(!grants(RAFT_MSG_PRE_VOTE, 3, 6, 9));
     raft_cut_waive(&one.raft, 3);
-    EXPECT(grants(RAFT_MSG_PRE_VOTE, 2, 6, 2));
-    (void)grants(RAFT_MSG_PRE_VOTE, 3, 6, 9);
-    EXPECT(grants(RAFT_MSG_VOTE, 2, 6, 2));
+    EXPECT(!grants(RAFT_MSG_PRE_VOTE, 2, 6, 2));
+    EXPECT(grants(RAFT_MSG_PRE_VOTE, 2, 7, 2));
+    (void)grants(RAFT_MSG_PRE_VOTE, 3, 7, 9);
+    EXPECT(grants(RAFT_MSG_VOTE, 2, 7, 2));
 }
 
 TEST(the_doubt_ends_when_it_has_stored_what_the_leader_has)
