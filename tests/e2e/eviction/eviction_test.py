@@ -191,6 +191,16 @@ def _():
             client.command("SET", "{a}large", b"x" * 65 * KIB)), 30, "the shard has its policy")
         equal(client.ok("GET", "{a}small"), b"1")
 
+        def run_transaction(*command):
+            client.ok("MULTI")
+            client.ok(*command)
+            return client.command("EXEC")
+
+        refusal = run_transaction("SET", "{a}large", b"x" * 65 * KIB)
+        expect("OOM the value is larger" in str(refusal), refusal)
+        # This command is larger than the quota, but none of its values is.
+        equal(run_transaction("HSET", "{a}hash", *("field", b"x" * KIB) * 65), [1])
+
 
 @case("a value that a script makes larger than the quota is evicted before the other keys")
 def _():

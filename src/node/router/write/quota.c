@@ -4,6 +4,7 @@
 #include "db/machine/eviction.h"
 #include "db/out_of_memory.h"
 #include "db/parse.h"
+#include "db/transaction.h"
 #include "node/context/context.h"
 #include "node/raft/eviction/write_gate.h"
 #include "node/router/forward/forwarding.h"
@@ -51,14 +52,14 @@ static bool needs_room(struct node_context *ctx, const struct node_request *requ
            request_adds_data(&request->request, ctx->args, REQUEST_ARGS_MAX);
 }
 
-/* Whether the write would store a value that no eviction can make room for. */
-static bool exceeds_quota(struct node_context *ctx, const struct request *write, uint64_t quota)
+/* False if the command would store a value that no eviction can make room for. */
+static bool may_fit_quota(void *quota, const struct request *command)
 {
     bool is_larger = false;
-    for (size_t i = 0; i < write->arg_count; i++) {
-        is_larger |= write->args[i].size > quota;
+    for (size_t i = 0; i < command->arg_count; i++) {
+        is_larger |= command->args[i].size > *(const uint64_t *)quota;
     }
-    return is_larger && request_is_denied_out_of_memory(write, ctx->args, REQUEST_ARGS_MAX);
+    return !is_larger || !request_is_denied_out_of_memory(command, NULL, 0);
 }
 
 Q_NOINLINE static bool fits_quota(struct router *router,
@@ -71,8 +72,10 @@ Q_NOINLINE static bool fits_quota(struct router *router,
     }
     const struct cluster_keyspace *keyspace =
         cluster_map_keyspace(router->ctx->view.map, shard->keyspace);
-    if (keyspace->eviction != EVICTION_NONE && request->body_size > keyspace->quota &&
-        exceeds_quota(router->ctx, &request->request, keyspace->quota)) {
+    uint64_t quota = keyspace->quota;
+    if (keyspace->eviction != EVICTION_NONE && request->body_size > quota &&
+        !request_all_commands(&request->request, router->ctx->args, REQUEST_ARGS_MAX, may_fit_quota,
+                              &quota)) {
         request_refuse(router, request, ERROR_OOM, "the value is larger than the keyspace's quota");
         return false;
     }
