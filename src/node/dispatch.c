@@ -351,6 +351,9 @@ void node_receive(struct node *node, node_id from, uint64_t cluster_id, struct b
         split_brain_infer(node->control, cluster_id, &header);
     }
     Q_MARK_IF(NODE_MESSAGE_UNBOOTED, !node->ctx->booted);
+    if (!node->ctx->booted && header.type == PEER_ARCHIVES) {
+        archive_holds_note_missed(node->groups);
+    }
     if (!node->ctx->booted || !is_ours || links_peer(node->links, from) == NULL ||
         !upgrade_admits(node->links, from, &header, &r)) {
         return;

@@ -22,6 +22,8 @@
 /* A hold lasts at least this long after a start or a report, whatever the wall clock says, unless
  * its `hold_ms` is shorter. */
 #define GRACE_MS ((uint64_t)10 * 60 * 1000)
+/* A new member that has missed reports asks all peers at so many ticks. */
+#define CATCH_UP_TICKS 3
 
 enum kind { KIND_HOLDS, KIND_VERSIONS, KIND_VERSIONS_BACK };
 
@@ -49,6 +51,7 @@ struct archive_holds {
     struct hold *holds;    /* Owned. */
     size_t count;
     bool must_store;
+    uint32_t catch_up_ticks; /* While there are any left, the whole log is held. */
     uint64_t tick_at_ms;
     size_t next_peer;
 };
@@ -313,7 +316,9 @@ bool node_archive_status(const struct groups *groups,
 
 raft_index archive_holds_index(const struct groups *groups, group_id group)
 {
-    return archive_holds_recent_index(groups, group, UINT64_MAX);
+    return groups->archive_holds->catch_up_ticks > 0
+               ? 0
+               : archive_holds_recent_index(groups, group, UINT64_MAX);
 }
 
 raft_index archive_holds_recent_index(const struct groups *groups,
@@ -380,6 +385,11 @@ void archive_holds_compare(struct groups *groups, node_id peer)
     }
 }
 
+void archive_holds_note_missed(struct groups *groups)
+{
+    groups->archive_holds->catch_up_ticks = CATCH_UP_TICKS;
+}
+
 bool archive_holds_receive(struct groups *groups, node_id from, struct reader *r)
 {
     const uint64_t changes_before = groups->archive_holds->change_count;
@@ -411,7 +421,7 @@ static void age_hold(struct groups *groups, struct hold *hold)
 void archive_holds_tick(struct groups *groups)
 {
     struct archive_holds *all = groups->archive_holds;
-    if (all->count == 0 || groups->ctx->now_ms < all->tick_at_ms) {
+    if (groups->ctx->now_ms < archive_holds_deadline(groups)) {
         return;
     }
     all->tick_at_ms = groups->ctx->now_ms + TICK_MS;
@@ -422,16 +432,18 @@ void archive_holds_tick(struct groups *groups)
         store_holds(groups);
     }
     const size_t peer_count = links_peer_count(groups->links);
-    const struct peer *peer =
-        peer_count > 0
-            ? links_peer_at(groups->links, (groups->ctx->self + all->next_peer++) % peer_count)
-            : NULL;
-    if (peer != NULL && peer->connected) {
-        archive_holds_compare(groups, peer->id);
+    const size_t turn = groups->ctx->self + all->next_peer++;
+    for (size_t i = 0; i < peer_count; i++) {
+        const struct peer *peer = links_peer_at(groups->links, i);
+        if (peer->connected && (all->catch_up_ticks > 0 || i == turn % peer_count)) {
+            send_holds(groups, peer->id, KIND_VERSIONS, NULL);
+        }
     }
+    all->catch_up_ticks -= all->catch_up_ticks > 0;
 }
 
 uint64_t archive_holds_deadline(const struct groups *groups)
 {
-    return groups->archive_holds->count > 0 ? groups->archive_holds->tick_at_ms : UINT64_MAX;
+    const struct archive_holds *all = groups->archive_holds;
+    return all->count > 0 || all->catch_up_ticks > 0 ? all->tick_at_ms : UINT64_MAX;
 }

@@ -52,6 +52,9 @@ int archive_holds_fail_to_read(const char *path, char *error, size_t error_size)
 /* Starts an exchange in which the peer and this node send each other the reports that either
  * lacks. */
 void archive_holds_compare(struct groups *groups, node_id peer);
+/* Call for a PEER_ARCHIVES that comes before this node is a member. As a member it then asks for
+ * the table, and holds its whole log meanwhile. */
+void archive_holds_note_missed(struct groups *groups);
 /* PEER_ARCHIVES (docs/formats/log-feed.md). Returns whether a hold has changed. */
 bool archive_holds_receive(struct groups *groups, node_id from, struct reader *r);
 void archive_holds_tick(struct groups *groups);
