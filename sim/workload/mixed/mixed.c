@@ -226,14 +226,22 @@ static void read_frames(struct mixed_client *client, struct buf *output)
     }
 }
 
+static bool tells_of_isolation(struct bytes output)
+{
+    static const char CAUSE[] = "this node cannot reach a majority; ";
+    return output.size > 0 && memmem(output.data, output.size, CAUSE, sizeof CAUSE - 1) != NULL;
+}
+
 /* The session ends under the same conditions as in net/listener/connection.c. */
 static void read_replies(struct mixed_client *client)
 {
     struct session *session = client->connection.session;
     struct buf *output = session_output(session);
     client->connection.has_output = false;
+    /* A node may have heard its peers again since it has ended the client's waits. */
     client->talk.was_isolated |=
-        failover_is_isolated(&client->mixed->world->hosts[client->connection.host].front);
+        failover_is_isolated(&client->mixed->world->hosts[client->connection.host].front) ||
+        tells_of_isolation(buf_bytes(output));
     if (!client->talk.has_ended || client->talk.ending != MIXED_VANISH) {
         read_frames(client, output);
     }

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/hash.h"
+#include "base/min_max.h"
 #include "db/cross_shard/locks.h"
 #include "db/machine/memory/long_entry.h"
 #include "node/control/rebalance/resharding.h"
@@ -397,6 +398,18 @@ static size_t reshard_requests_max(const struct host *host)
     return count;
 }
 
+/* The members of a group count toward the limit on transactions instead of that on requests. Those
+ * that it gives back were admitted before, and may find their room taken. */
+static size_t returned_requests_max(struct host *host)
+{
+    struct host_limits *limits = &host->limits;
+    const struct request_load load = requests_load(host->node->router);
+    limits->returned_max =
+        min_u64(limits->returned_max + load.returned_total - limits->returned_total, load.count);
+    limits->returned_total = load.returned_total;
+    return limits->returned_max;
+}
+
 static void check_node(struct host *host, bool is_healthy)
 {
     struct world *world = host->world;
@@ -405,7 +418,8 @@ static void check_node(struct host *host, bool is_healthy)
      * may have more bytes in flight, but the simulator's shards are small. */
     const size_t own = host_group_count(host) + 4;
     struct load_limits limits = {
-        .requests = world->options.parked_max + own + RELEASES_RESERVE + reshard_requests_max(host),
+        .requests = world->options.parked_max + own + RELEASES_RESERVE +
+                    reshard_requests_max(host) + returned_requests_max(host),
         .request_bytes = host_waiting_bytes_max(&world->options) + own * 1024 * 1024,
         .groups = host_group_count(host)};
     struct node_load load;

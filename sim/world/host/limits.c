@@ -46,6 +46,7 @@ void host_limits_watch(struct host *host)
                                      .is_stalled = is_stalled,
                                      .log_shrink_min = 4 * options->wal_segment_size,
                                      .idle_after_ms = IDLE_AFTER_MS};
+    host->limits.returned_total = 0;
     if (options->disk_size > 0) {
         node_watch_disk(host->node->groups, &probe);
     }

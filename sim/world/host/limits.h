@@ -14,6 +14,8 @@ struct host;
 struct host_limits {
     uint64_t charged_bytes; /* The value of disk_written_bytes that busy_until_us accounts for. */
     uint64_t busy_until_us;
+    uint64_t returned_total; /* Of the node's request_load, at the last check. */
+    uint64_t returned_max;   /* So many of those requests may still be in flight. */
 };
 
 /* Gives a node that has just started the callbacks to measure its disk, if the run has a

@@ -81,6 +81,7 @@ void request_leave_transaction(struct router *router, struct node_request *reque
     request_set_deadline(router, request, request->deadline_ms);
     router->request_bytes += request->body_size;
     router->request_count++;
+    router->returned_total++;
 }
 
 Q_NOINLINE Q_FLATTEN static void end_request(struct router *router,

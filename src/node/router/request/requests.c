@@ -198,7 +198,8 @@ struct request_load requests_load(const struct router *router)
                                  .bytes = router->request_bytes,
                                  .result_bytes = router->result_bytes,
                                  .large_bytes = large_bytes(router),
-                                 .served_total = router->served_total};
+                                 .served_total = router->served_total,
+                                 .returned_total = router->returned_total};
 }
 
 hlc_time route_committed_time(const struct route *route)

@@ -61,6 +61,9 @@ struct request_load {
     /* The part of `bytes` that one large request, exempt from the limit, takes. */
     size_t large_bytes;
     uint64_t served_total; /* Total of the requests for user data submitted since the start. */
+    /* Total of the requests that groups have given back. They count again, even beyond the limit.
+     */
+    uint64_t returned_total;
 };
 struct request_load requests_load(const struct router *router);
 /* The limit on request_load.bytes. */

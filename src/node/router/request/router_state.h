@@ -31,7 +31,8 @@ struct router {
     /* A request above half the limit on request_bytes, which does not count toward it; or NULL. */
     const struct node_request *large_request;
     uint64_t last_request_id;
-    uint64_t served_total; /* See struct request_load. */
+    uint64_t served_total; /* See struct request_load, also for returned_total. */
+    uint64_t returned_total;
     struct list deadlines; /* Sorted by deadline. */
     struct pipeline_lanes lanes;
     struct attached_reads attached;
