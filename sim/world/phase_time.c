@@ -70,22 +70,6 @@ void phase_extend_for_work(struct world *world)
     world->work_done = made;
 }
 
-/* Estimates the number of committed entries that the archiver has yet to read. */
-static uint64_t archiver_backlog(const struct world *world)
-{
-    uint64_t committed = 0;
-    for (group_id group = CLUSTER_GROUP_ROOT; group < world->group_end; group++) {
-        raft_index highest = 0;
-        for (node_id id = 1; id <= world->options.node_count; id++) {
-            const struct raft *raft = host_raft(&world->hosts[id], group);
-            highest = raft != NULL ? max_u64(highest, raft->commit_index) : highest;
-        }
-        committed += highest;
-    }
-    const uint64_t read = archiver_entries_read(world->archiver);
-    return archiver_is_done(world->archiver) || read > committed ? 0 : committed - read;
-}
-
 /* Counts the committed entries that nodes with tiny slices have yet to apply. */
 static uint64_t sliced_backlog(const struct world *world)
 {
@@ -109,7 +93,7 @@ static uint64_t sliced_backlog(const struct world *world)
 bool phase_extend_for_backlog(struct world *world)
 {
     const uint64_t pages = world->options.purge_max > 0 ? final_pages_in_sweep(world) : 0;
-    const uint64_t backlog = pages + archiver_backlog(world) + sliced_backlog(world);
+    const uint64_t backlog = pages + archiver_backlog(world->archiver) + sliced_backlog(world);
     if (world->backlog_us == 0 ? backlog == 0 : backlog >= world->backlog) {
         return false;
     }

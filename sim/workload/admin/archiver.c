@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/hash.h"
+#include "base/min_max.h"
 #include "base/os/heap.h"
 #include "node/context/facts.h"
 #include "node/control/backup/log_feed.h"
@@ -319,6 +320,19 @@ uint64_t archiver_entries_read(const struct archiver *archiver)
 {
     return archiver != NULL && archiver->tracker != NULL ? archiver->check.delivered.entry_count
                                                          : 0;
+}
+
+uint64_t archiver_backlog(const struct archiver *archiver)
+{
+    if (archiver_is_done(archiver)) {
+        return 0;
+    }
+    uint64_t count = 0;
+    for (group_id group = CLUSTER_GROUP_ROOT; group < archiver->world->group_end; group++) {
+        count += minus_u64(archiver->world->oracles[group].committed_last,
+                           archiver->check.delivered.last[group]);
+    }
+    return count;
 }
 
 void archiver_check(struct archiver *archiver)

@@ -19,6 +19,8 @@ void archiver_wake(struct archiver *archiver);
 bool archiver_is_done(const struct archiver *archiver);
 /* Returns the entries received so far; 0 once the archiver has stopped. */
 uint64_t archiver_entries_read(const struct archiver *archiver);
+/* Counts the committed entries that it has yet to read, also those of removed shards. */
+uint64_t archiver_backlog(const struct archiver *archiver);
 /* Stops the archiver and checks its restores, at the end of a run. */
 void archiver_check(struct archiver *archiver);
 
