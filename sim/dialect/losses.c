@@ -57,6 +57,12 @@ static void trace_map(const struct testbed *bed, node_id place, const struct clu
             print_members(&shard->target, &text);
         }
     }
+    if (map->cluster_version < CLUSTER_VERSION_MAX) {
+        buf_append_format(&text, "; cluster version %u", map->cluster_version);
+    }
+    if (map->awaited_count > 0) {
+        buf_append_format(&text, "; awaits %zu", (size_t)map->awaited_count);
+    }
     testbed_trace(bed, "host %u has map %" PRIu64 " of %04x: node@host%.*s", place, map->version,
                   (unsigned)(map->cluster_id >> 48), (int)buf_size(&text),
                   (const char *)buf_bytes(&text).data);
@@ -84,12 +90,15 @@ const struct cluster_shard *losses_find_shard(const struct testbed *bed,
                              node_group_of_key(ctx, keyspace->id, buf_bytes(stored)));
 }
 
-/* Some dialects store w12 as a JSON string. */
+/* Some dialects store w12 as a JSON string, and `ring` stores it behind a binary time, whose bytes
+ * may look like digits. */
 static uint32_t parse_value(struct bytes text)
 {
     uint32_t value = ORDER_ABSENT;
     for (size_t i = 0; i < text.size; i++) {
-        if (text.data[i] >= '0' && text.data[i] <= '9') {
+        if (text.data[i] == 'w') {
+            value = 0;
+        } else if (text.data[i] >= '0' && text.data[i] <= '9') {
             value = 10 * value + (uint32_t)(text.data[i] - '0');
         }
     }
