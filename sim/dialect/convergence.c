@@ -77,6 +77,9 @@ static const char *examine_map(const struct testbed *bed, const struct cluster_m
             return "a node is joining or leaving";
         }
     }
+    if (map->root.replicas.count < cluster_voters_wanted(map->node_count)) {
+        return "the map has too few voters";
+    }
     const char *problem = cluster_shard_is_moving(&map->root) ? "the map's voters change" : NULL;
     for (node_id place = 1; place <= TESTBED_HOSTS && problem == NULL; place++) {
         problem = examine_host(bed, map, place);

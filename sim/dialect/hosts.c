@@ -352,7 +352,8 @@ uint32_t hosts_without_shard(const struct cluster_map *map)
         /* The new shards of an unfinished reshard are not in the view yet. */
         if (cluster_shard_is_leaderless(map, shard) &&
             cluster_map_keyspace(map, shard->keyspace)->succeeds == KEYSPACE_NONE) {
-            hosts &= ~hosts_of_members(map, &shard->target);
+            const struct cluster_members members = cluster_shard_members(shard);
+            hosts &= ~hosts_of_members(map, &members);
         }
     }
     return hosts;

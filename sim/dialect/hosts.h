@@ -27,7 +27,7 @@ const struct cluster_map *hosts_map(const struct testbed *bed, node_id place);
 node_id hosts_place_of(const struct cluster_node *member);
 uint32_t hosts_in_map(const struct cluster_map *map);
 uint32_t hosts_of_members(const struct cluster_map *map, const struct cluster_members *members);
-/* The members that are in the target of no leaderless shard. */
+/* The members that are in the target of no leaderless shard, other than as guests. */
 uint32_t hosts_without_shard(const struct cluster_map *map);
 uint32_t hosts_installed(const struct testbed *bed);
 /* Returns the hosts that run and have a cluster map. */
