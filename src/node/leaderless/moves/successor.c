@@ -85,6 +85,7 @@ struct filling {
     struct map_change change;
     bool is_unsealing;
     struct map_change unseal;
+    size_t next; /* The source that is first in line for a request. */
     size_t count;
     struct source sources[];
 };
@@ -310,9 +311,12 @@ static void ask_what_is_due(struct leaderless_replica *replica)
         follow_epoch(replica, source);
         open += is_awaited(replica, source);
     }
+    /* The sources take turns, because the first few may be due again whenever a request ends. */
     for (size_t i = 0; i < filling->count && open < QUESTIONS_MAX; i++) {
-        if (is_due(replica, &filling->sources[i])) {
-            ask_source(replica, &filling->sources[i]);
+        struct source *source = &filling->sources[filling->next];
+        filling->next = (filling->next + 1) % filling->count;
+        if (is_due(replica, source)) {
+            ask_source(replica, source);
             open++;
         }
     }

@@ -97,6 +97,21 @@ TEST(successors_keep_up_with_many_pages_of_writes)
     loose_close();
 }
 
+/* The first shards are due for another request before the last have had one. */
+TEST(a_reshard_from_many_shards_ends)
+{
+    loose_open(3, 1, 60);
+    loose_set(1, LEVEL_ALL, "k", "value");
+    struct cluster_command command = {
+        .kind = CLUSTER_COMMAND_RESHARD, .made_for = keyspace()->changed, .keyspace = *keyspace()};
+    command.keyspace.shard_count = 2;
+    REQUIRE(root_change(&world, 1, &command) == Q_OK);
+    root_run_for(&world, 8000);
+    EXPECT(keyspace()->shard_count == 2);
+    EXPECT(loose_holds(1, LEVEL_ALL, "k", "value"));
+    loose_close();
+}
+
 TEST(a_successor_returns_to_the_replica_on_its_node_when_that_answers_again)
 {
     struct leaderless_replica *old = open_resharding(2);
