@@ -15,6 +15,17 @@ const struct cluster_awaited *cluster_map_awaited(const struct cluster_map *map,
     return NULL;
 }
 
+bool cluster_node_may_have_writes(const struct cluster_map *map, node_id id)
+{
+    for (size_t i = 0; i < map->shard_count; i++) {
+        if (cluster_shard_names(&map->shards[i], id) &&
+            cluster_shard_is_leaderless(map, &map->shards[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void cluster_map_await(struct cluster_map *map, node_id id)
 {
     const struct cluster_node *node = cluster_map_node(map, id);

@@ -5,6 +5,8 @@
 
 #include "base/ids.h"
 
+#include <stdbool.h>
+
 struct cluster_map;
 
 enum cluster_gone_kind {
@@ -27,11 +29,13 @@ struct cluster_awaited {
     uint64_t nonce;        /* Of its data directory; never 0. */
     uint64_t address_hash; /* hash_bytes of its peer address. */
     uint64_t changed;      /* Map version in which a shard last dropped it. */
-    uint64_t since_ms;     /* Cluster time at which the wait began; 0 = not recorded yet. */
+    uint64_t waited_ms;    /* The part of the wait that members have recorded as past. */
 };
 
 /* NULL if the map awaits no node with that nonce. */
 const struct cluster_awaited *cluster_map_awaited(const struct cluster_map *map, uint64_t nonce);
+/* Whether any leaderless shard lists the node, also as joining or leaving. */
+bool cluster_node_may_have_writes(const struct cluster_map *map, node_id id);
 /* Begins to await a member, unless its directory is known to be lost or never existed. If the list
  * is full, the longest wait ends. */
 void cluster_map_await(struct cluster_map *map, node_id id);

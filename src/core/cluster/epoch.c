@@ -258,6 +258,9 @@ void cluster_map_rebuild(struct cluster_map *map, const struct node_set *lost, u
     for (size_t i = 0; i < map->node_count; i++) {
         struct cluster_node *node = &map->nodes[i];
         if (node_set_has(lost, node->id)) {
+            if (cluster_node_may_have_writes(map, node->id)) {
+                cluster_map_await(map, node->id); /* A silent node's disk may be intact. */
+            }
             node->nonce = cluster_lost_nonce(node->id);
             node->changed = map->version;
         }

@@ -85,11 +85,11 @@ uint64_t cluster_next_epoch(const struct cluster_map *map, const struct node_set
  * that member follows one of them and so ends the other. */
 bool cluster_maps_have_diverged(const struct cluster_map *a, const struct cluster_map *b);
 
-/* Makes `map` the first map of the next epoch. The lost members get the lost nonce, and survivors
- * become the voters of group 0. If a shard passes cluster_shard_is_renewable and has a lost
- * replica, all shards of its keyspace get new, empty groups on those voters. All other shards stay
- * as they are. cluster_rebuilder must find a member, and the epoch must be below
- * CLUSTER_EPOCH_MAX. */
+/* Makes `map` the first map of the next epoch. The lost members get the lost nonce, and are
+ * awaited (departures.h) if they may have leaderless writes. Survivors become the voters of group
+ * 0. If a shard passes cluster_shard_is_renewable and has a lost replica, all shards of its
+ * keyspace get new, empty groups on those voters. All other shards stay as they are.
+ * cluster_rebuilder must find a member, and the epoch must be below CLUSTER_EPOCH_MAX. */
 void cluster_map_rebuild(struct cluster_map *map, const struct node_set *lost, uint64_t with_data);
 
 #endif

@@ -260,7 +260,7 @@ static void write_awaited(struct writer *w, const struct cluster_map *map)
         write_u64(w, map->awaited[i].nonce);
         write_u64(w, map->awaited[i].address_hash);
         write_u64(w, map->awaited[i].changed);
-        write_u64(w, map->awaited[i].since_ms);
+        write_u64(w, map->awaited[i].waited_ms);
     }
 }
 
@@ -680,7 +680,7 @@ static bool replace_awaited(struct cluster_map *map, struct reader *r)
         struct cluster_awaited awaited = {.nonce = read_u64(r)};
         awaited.address_hash = read_u64(r);
         awaited.changed = read_u64(r);
-        awaited.since_ms = read_u64(r);
+        awaited.waited_ms = read_u64(r);
         r->failed = r->failed || awaited.nonce == 0 || awaited.changed > map->version ||
                     cluster_map_awaited(map, awaited.nonce) != NULL;
         map->awaited[map->awaited_count++] = awaited;

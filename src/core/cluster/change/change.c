@@ -285,7 +285,7 @@ static int change_await(struct change *change)
     struct cluster_map *map = change->map;
     const struct cluster_command *command = change->command;
     const struct cluster_awaited *awaited = cluster_map_awaited(map, command->node.nonce);
-    if (awaited == NULL || (command->time != 0 && awaited->since_ms != 0)) {
+    if (awaited == NULL || (command->time != 0 && command->time <= awaited->waited_ms)) {
         return change_none(change, 0);
     }
     const size_t place = (size_t)(awaited - map->awaited);
@@ -293,7 +293,7 @@ static int change_await(struct change *change)
         return change_stale(change, "awaited node", (uint32_t)place, awaited->changed);
     }
     (void)change_begin(change, 0);
-    map->awaited[place].since_ms = command->time;
+    map->awaited[place].waited_ms = command->time;
     if (command->time == 0) {
         ARRAY_REMOVE(map->awaited, map->awaited_count, place, 1);
     }

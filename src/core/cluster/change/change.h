@@ -86,9 +86,9 @@ enum cluster_command_kind {
      * `made_for` is the map's version. Shards that have changed since are skipped, and the command
      * is stale only if it then changes nothing. */
     CLUSTER_COMMAND_MASTERS,
-    /* Records that the wait for the node with node.nonce (struct cluster_awaited) began at `time`,
-     * in ms. With time 0 it ends the wait, unless a shard has dropped the node after `made_for`.
-     * Since cluster version 8. */
+    /* Records that the wait for the node with node.nonce (struct cluster_awaited) has lasted
+     * `time` ms. With time 0 it ends the wait, unless a shard has dropped the node after
+     * `made_for`. Since cluster version 8. */
     CLUSTER_COMMAND_AWAIT
 };
 

@@ -33,7 +33,7 @@ uint64_t handover_deadline(const struct control *control);
 
 /* handover_receiver.c */
 void handover_receive_offer(struct control *control, struct reader *r);
-/* Records when the map's waits began, and ends those that are over. */
+/* Records the progress of the map's waits, and ends those that are over. */
 void awaited_tick(struct control *control);
 uint64_t awaited_deadline(const struct control *control);
 

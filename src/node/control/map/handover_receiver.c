@@ -8,10 +8,11 @@
 #include "node/control/state.h"
 #include "node/groups/groups.h"
 #include "node/leaderless/moves/adoption.h"
-#include "node/links/cluster_clock.h"
 #include "node/links/nonmembers.h"
 
 #define CHECK_EVERY_MS 500
+/* A wait's progress is recorded in the map in this many steps. Restarts lose at most one each. */
+#define WAIT_STEPS 24
 
 static void name_replica(struct node_context *ctx, group_id group, struct handover_answer *answer)
 {
@@ -128,6 +129,18 @@ void handover_receive_offer(struct control *control, struct reader *r)
     buf_deinit(&taken);
 }
 
+/* Returns how long the wait at `place` has lasted. It uses the monotonic clock, because a wrong
+ * wall clock must not end a wait. */
+static uint64_t measure_wait(struct control *control, size_t place)
+{
+    const struct cluster_awaited *awaited = &control->ctx->view.map->awaited[place];
+    struct awaited_timer *timer = &control->metadata->awaited.timers[place];
+    if (timer->seen.nonce != awaited->nonce || timer->seen.changed != awaited->changed) {
+        *timer = (struct awaited_timer){*awaited, control->ctx->now_ms};
+    }
+    return timer->seen.waited_ms + control->ctx->now_ms - timer->seen_at_ms;
+}
+
 /* A node that runs at the awaited address and has nothing to send shows that nothing will come. */
 static bool is_over(struct control *control, const struct cluster_awaited *awaited)
 {
@@ -135,9 +148,7 @@ static bool is_over(struct control *control, const struct cluster_awaited *await
     const struct cluster_awaited *done = &control->metadata->awaited.done;
     return (done->nonce == awaited->nonce && done->changed == awaited->changed) ||
            (awaited->address_hash == hash_bytes(bytes_of_text(ctx->options.self)) &&
-            !handover_is_pending(control)) ||
-           (awaited->since_ms != 0 &&
-            cluster_clock_now(control->links) >= awaited->since_ms + ctx->options.removed_wait_ms);
+            !handover_is_pending(control));
 }
 
 static void on_answered(struct map_change *change)
@@ -154,15 +165,17 @@ void awaited_tick(struct control *control)
         return;
     }
     state->due_ms = control->ctx->now_ms + CHECK_EVERY_MS;
+    const uint64_t wait_ms = control->ctx->options.removed_wait_ms;
+    const uint64_t step_ms = max_u64(wait_ms / WAIT_STEPS, CHECK_EVERY_MS);
     for (size_t i = 0; i < map->awaited_count; i++) {
         const struct cluster_awaited *awaited = &map->awaited[i];
-        const bool ends = is_over(control, awaited);
-        if (ends || awaited->since_ms == 0) {
-            const struct cluster_command command = {
-                .kind = CLUSTER_COMMAND_AWAIT,
-                .made_for = awaited->changed,
-                .node.nonce = awaited->nonce,
-                .time = ends ? 0 : cluster_clock_now(control->links)};
+        const uint64_t waited_ms = measure_wait(control, i);
+        const bool ends = is_over(control, awaited) || waited_ms >= wait_ms;
+        if (ends || waited_ms >= awaited->waited_ms + step_ms) {
+            const struct cluster_command command = {.kind = CLUSTER_COMMAND_AWAIT,
+                                                    .made_for = awaited->changed,
+                                                    .node.nonce = awaited->nonce,
+                                                    .time = ends ? 0 : waited_ms};
             state->due_ms = UINT64_MAX;
             state->change = (struct map_change){.done = on_answered, .owner = control};
             router_change_map(control->router, &state->change, &command, 0);

@@ -39,6 +39,7 @@ struct handover {
     struct cluster_address answerer; /* The last member that has answered; may be empty. */
     size_t turn;                     /* Counts the members that were tried. */
     bool is_unanswered;
+    uint64_t began_ms; /* When this process began to send the file. */
     uint64_t due_ms;
     uint64_t pause_ms;
 };
@@ -198,9 +199,8 @@ static void send_offer(struct control *control, struct handover *handover)
 /* Whether the cluster must have stopped waiting, although no member has said so. */
 static bool is_overdue(const struct handover *handover, const struct node_context *ctx)
 {
-    const uint64_t now_s = ctx->env->wall_ms(ctx->env->context) / 1000;
     return !handover->found.is_forced && ctx->options.removed_wait_ms > 0 &&
-           now_s > (uint64_t)handover->found.first + ctx->options.removed_wait_ms / 1000;
+           ctx->now_ms > handover->began_ms + ctx->options.removed_wait_ms;
 }
 
 void handover_start(struct control *control)
@@ -219,6 +219,7 @@ void handover_start(struct control *control)
     }
     struct handover *handover = heap_alloc(sizeof *handover);
     handover->found = found;
+    handover->began_ms = ctx->env->monotonic_ms(ctx->env->context);
     handover->number = prng_next(&ctx->prng); /* No earlier answer may match. */
     handover_file_name(found.first, found.is_forced ? HANDOVER_FORCED : HANDOVER_PENDING,
                        handover->name);

@@ -11,6 +11,11 @@ struct awaited_state {
     struct cluster_awaited done; /* The wait whose writes were last found complete here. */
     struct map_change change;
     uint64_t due_ms; /* UINT64_MAX while `change` is under way. */
+    /* For each place in the map's list: its entry as this process first saw it, and when. */
+    struct awaited_timer {
+        struct cluster_awaited seen;
+        uint64_t seen_at_ms;
+    } timers[CLUSTER_NODES_MAX];
 };
 
 struct metadata {

@@ -7,7 +7,6 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "core/cluster/change/map_edit.h"
-#include "core/cluster/planner/last_replica.h"
 #include "core/cluster/processes.h"
 #include "core/cluster/replication.h"
 #include "db/map_buf.h"
@@ -186,7 +185,7 @@ static void keep_survivors(const struct recover_plan *plan, struct cluster_map *
         struct cluster_node *node = &map->nodes[i - 1];
         if (recover_plan_survey(plan, node->id) == NULL) {
             if (!plan->surveys[0].is_removed &&
-                cluster_node_has_leaderless_replica(plan->old_map, node->id)) {
+                cluster_node_may_have_writes(plan->old_map, node->id)) {
                 cluster_map_await(map, node->id);
             }
             map_edit_let_go(map, CLUSTER_GONE_NODE, node->id);

@@ -151,3 +151,22 @@ TEST(the_map_of_a_lost_disk_has_not_diverged_when_all_survivors_have_left)
         EXPECT(!have_diverged());
     }
 }
+
+TEST(a_rebuilt_map_awaits_the_lost_members_that_may_have_leaderless_writes)
+{
+    found();
+    map.cluster_version = CLUSTER_VERSION_8;
+    map.keyspaces[0].engine = CLUSTER_ENGINE_LEADERLESS;
+    map.keyspaces[0].level = map.keyspaces[0].floor = CLUSTER_LEVEL_ONE;
+    for (size_t i = 0; i < map.shard_count; i++) {
+        map.shards[i].replicas = (struct cluster_members){.count = 2, .nodes = {1, 4}};
+        map.shards[i].target = map.shards[i].replicas;
+        map.shards[i].epoch = 2;
+    }
+    map.shards[0].abandoned = (struct cluster_members){.count = 1, .nodes = {2}};
+    const uint64_t replica = cluster_map_node(&map, 1)->nonce;
+    const uint64_t leaver = cluster_map_node(&map, 2)->nonce;
+    cluster_map_rebuild(&map, &first_three, 0);
+    EXPECT(map.awaited_count == 2);
+    EXPECT(cluster_map_awaited(&map, replica) != NULL && cluster_map_awaited(&map, leaver) != NULL);
+}
