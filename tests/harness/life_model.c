@@ -541,7 +541,7 @@ void life_model_check_final(struct life_model *model)
             model->violation = "a write is lost";
         } else if (node->stored.hlc != model->nodes[shard->replicas.nodes[0] - 1].stored.hlc) {
             model->violation = "replicas differ for good";
-        } else if (!departed_has_room(shard, &node->core.applied)) {
+        } else if (departed_count(shard, &node->core.applied) > DEPARTED_MAX) {
             model->violation = "a vector has no room for the next move";
         } else if (!is_tidy && !model->is_stable_stuck) {
             model->violation = "a tombstone or a departed origin stays for good";

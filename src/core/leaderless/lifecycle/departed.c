@@ -3,9 +3,6 @@
  * current replicas. */
 #include "core/leaderless/lifecycle/departed.h"
 
-/* The other entries of V are reserved for the holders. */
-#define DEPARTED_MAX (VECTOR_MAX - REPLICAS_MAX)
-
 _Static_assert(2 * CLUSTER_REPLICAS_MAX <= REPLICAS_MAX, "a target and its leavers are holders");
 
 /* Whether `b` matches each departed origin of `a`, or has freed its entry. */
@@ -66,7 +63,7 @@ hlc_time departed_newest(const struct leaderless *core, const struct holders *ho
     return newest;
 }
 
-bool departed_has_room(const struct cluster_shard *shard, const struct vector *applied)
+size_t departed_count(const struct cluster_shard *shard, const struct vector *applied)
 {
     size_t count = shard->abandoned.count;
     for (size_t i = 0; i < applied->count; i++) {
@@ -74,5 +71,5 @@ bool departed_has_room(const struct cluster_shard *shard, const struct vector *a
         count += !cluster_members_have(&shard->replicas, origin) &&
                  !cluster_members_have(&shard->abandoned, origin);
     }
-    return count <= DEPARTED_MAX;
+    return count;
 }

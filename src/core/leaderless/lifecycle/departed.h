@@ -12,6 +12,9 @@
 #include "core/leaderless/lifecycle/life_view.h"
 #include "core/leaderless/message.h"
 
+/* The other entries of V are reserved for the replicas of any later map. */
+#define DEPARTED_MAX (VECTOR_MAX - REPLICAS_MAX)
+
 /* The peers whose last report agreed with V on every departed origin. Zeroed = none. */
 struct departed {
     uint64_t version; /* The cluster_shard.changed for which they reported. */
@@ -27,9 +30,7 @@ void departed_reported(struct departed *departed,
 bool departed_all_agree(const struct departed *departed, const struct life_view *view);
 /* The latest time in V of an origin that is not among `holders`; 0 = there is none. */
 hlc_time departed_newest(const struct leaderless *core, const struct holders *holders);
-/* Returns false if the vector `applied` would have too many entries of departed origins once the
- * shard's leaving replicas are gone. The replica must then free entries first. The limit leaves a
- * free entry for every replica of any later map. */
-bool departed_has_room(const struct cluster_shard *shard, const struct vector *applied);
+/* The number of departed origins in `applied` once the shard's leaving replicas are gone. */
+size_t departed_count(const struct cluster_shard *shard, const struct vector *applied);
 
 #endif

@@ -16,12 +16,14 @@ struct life_view {
     hlc_time first_stamp;   /* This process's first timestamp; 0 = none yet. */
 
     /* Needed only while the shard moves or the replica joins. Bit i is holders.members[i]. */
-    uint32_t lost;  /* Nodes that will never answer again. */
+    uint32_t lost;  /* Nodes that a move does not wait for. */
     uint32_t wiped; /* Lost nodes whose directory the map records as lost. */
     /* Last map version that marked a current or leaving replica as wiped. */
     uint64_t wiped_version;
 
     bool gives_up_lost;     /* A shard whose replicas are all lost may restart empty. */
+    bool awaits_lost;       /* A lost replica that is dropped can still hand over its writes. */
+    bool lost_may_return;   /* The directory of some lost replica may still exist. */
     bool is_successor;      /* A reshard fills this replica, not its peers. */
     bool is_proposing;      /* A PLACED map command is in flight, or was just answered. */
     bool is_vector_pending; /* A fetched vector or a floor is logged and not yet applied. */

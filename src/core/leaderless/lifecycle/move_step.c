@@ -42,7 +42,7 @@ static void add_to_goal(struct move_step *step, const struct cluster_members *me
     for (size_t i = 0; i < members->count; i++) {
         const struct move_report *report = move_step_report_of(step, members->nodes[i]);
         if (report != NULL) {
-            (void)vector_merge(&step->goal, &report->applied); /* departed_has_room keeps room. */
+            (void)vector_merge(&step->goal, &report->applied); /* DEPARTED_MAX keeps room. */
         }
     }
 }
@@ -175,9 +175,11 @@ bool move_step_needs_room(const struct move_step *step, const struct life_view *
     if (!move_step_is_drain(shard)) {
         return false;
     }
+    const size_t limit =
+        view->awaits_lost && !view->lost_may_return ? DEPARTED_MAX / 2 : DEPARTED_MAX;
     for (size_t i = 0; i < shard->replicas.count; i++) {
         const struct move_report *report = move_step_report_of(step, shard->replicas.nodes[i]);
-        if (report != NULL && !departed_has_room(shard, &report->applied)) {
+        if (report != NULL && departed_count(shard, &report->applied) > limit) {
             return true;
         }
     }

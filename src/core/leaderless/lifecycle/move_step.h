@@ -63,7 +63,8 @@ bool move_step_is_reached(const struct move_step *step, const struct life_view *
 /* Whether every leaving replica has reported that it is done, or is lost. */
 bool move_step_have_drained(const struct move_step *step, const struct life_view *view);
 /* Whether ending a drain would leave a replica with too many departed origins in its vector
- * (departed.h). */
+ * (departed.h). Half of their entries are kept for moves that cannot free any, because a lost
+ * replica may return. */
 bool move_step_needs_room(const struct move_step *step, const struct life_view *view);
 /* The time up to which the replicas that are not lost have the writes of all that are not wiped;
  * 0 = unknown. A lost one may still return with later writes, so a move that needs a higher floor

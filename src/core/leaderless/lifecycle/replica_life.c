@@ -71,6 +71,12 @@ unsigned replica_life_must_fetch(const struct replica_life *life,
     if (reported->floor > view->core->applied.floor && reported->floor > view->holders.stable) {
         needs |= LIFE_FETCH_ALL | LIFE_FETCH_PEER;
     }
+    /* A move may wait for this replica to free entries, and only a shard at rest raises its floor
+     * by the stable time. */
+    if (reported->floor > view->core->applied.floor && life->move != NULL &&
+        departed_count(view->shard, &view->core->applied) > DEPARTED_MAX / 2) {
+        needs |= LIFE_FETCH_PEER;
+    }
     return needs;
 }
 
@@ -318,10 +324,13 @@ static void tick_in_target(struct replica_life *life,
     if (!move_step_is_reached(life->move, view)) {
         return;
     }
-    if (move_step_needs_room(life->move, view)) {
-        force_floor(life, view, effects);
-    } else {
+    if (!move_step_needs_room(life->move, view)) {
         effects->proposes = true;
+    } else if (view->awaits_lost && view->lost_may_return) {
+        /* If it returned before the move's end, the floor would hide what only it has. */
+        effects->is_move_blocked = true;
+    } else {
+        force_floor(life, view, effects);
     }
 }
 

@@ -86,10 +86,11 @@ struct life_event {
 struct life_effects {
     bool is_rolled_back; /* Stop the node (rollback.h). */
     bool stops_transfer;
-    bool saves;        /* Log the phase, `needs_resync` and `filled`. */
-    bool is_data_lost; /* Warn that the shard restarts empty. */
-    bool proposes;     /* Send PLACED to the cluster map: the move's step is complete. */
-    bool logs_floor;   /* Log a vector with only `floor`, and adopt it when it is durable. */
+    bool saves;           /* Log the phase, `needs_resync` and `filled`. */
+    bool is_data_lost;    /* Warn that the shard restarts empty. */
+    bool is_move_blocked; /* Warn that the move waits for a lost replica. */
+    bool proposes;        /* Send PLACED to the cluster map: the move's step is complete. */
+    bool logs_floor;      /* Log a vector with only `floor`, and adopt it when it is durable. */
     hlc_time floor;
     node_id fetch_from; /* Start a state transfer, unless one runs or has just ended. */
     bool is_resync;     /* Start the transfer from `fetch_from` even in those cases. */

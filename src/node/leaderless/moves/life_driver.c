@@ -21,6 +21,7 @@ struct moving {
     struct move_step step;
     struct map_change change;
     uint64_t propose_at_ms; /* UINT64_MAX while `change` is in flight. */
+    bool has_warned;
 };
 
 /* ---- the view ---- */
@@ -30,8 +31,11 @@ static void add_losses(const struct leaderless_replica *replica, struct life_vie
     for (size_t i = 0; i < view->holders.count; i++) {
         const struct holder *holder = &view->holders.members[i];
         const struct cluster_node *member = cluster_map_node(replica->ctx->view.map, holder->node);
-        view->lost |= (uint32_t)lost_replicas_have(replica->shards, holder->node) << i;
+        const bool is_lost = lost_replicas_have(replica->shards, holder->node);
+        view->lost |= (uint32_t)is_lost << i;
         if (!cluster_node_is_lost(member)) {
+            view->lost_may_return |= is_lost && member != NULL &&
+                                     !cluster_node_has_successor(replica->ctx->view.map, member);
             continue;
         }
         view->wiped |= 1U << i;
@@ -67,6 +71,7 @@ static bool fill_view(const struct leaderless_replica *replica, struct life_view
         .shard = shard,
         .holders = leaderless_holders(replica->shards, replica->group),
         .first_stamp = replica->shards->clock.first_stamp,
+        .awaits_lost = ctx->options.removed_wait_ms > 0 && node_has_version(ctx, CLUSTER_VERSION_8),
         .is_successor = successor_is(replica),
         .is_vector_pending = replica->machine.meta.applied_index < replica->jump_index,
         .has_stranded = stranded_hold_up_move(replica),
@@ -120,11 +125,11 @@ static struct cluster_members find_lost_origins(const struct move_step *step,
     return lost;
 }
 
-static void propose_placed(struct leaderless_replica *replica)
+static void propose_placed(struct leaderless_replica *replica, const struct life_view *view)
 {
-    const struct cluster_shard *shard = cluster_map_shard(replica->ctx->view.map, replica->group);
     struct moving *moving = replica->moving;
-    Q_CHECK(moving != NULL);
+    Q_CHECK(moving != NULL && view != NULL);
+    const struct cluster_shard *shard = view->shard;
     struct cluster_command command = {
         .kind = CLUSTER_COMMAND_PLACED,
         .made_for = shard->changed,
@@ -135,9 +140,7 @@ static void propose_placed(struct leaderless_replica *replica)
     if (move_step_is_drain(shard)) {
         Q_MARK(LEADERLESS_DRAINED);
         command.marked = find_lost_origins(&moving->step, shard);
-        command.has_marked = command.marked.count > 0 &&
-                             replica->ctx->options.removed_wait_ms > 0 &&
-                             node_has_version(replica->ctx, CLUSTER_VERSION_8);
+        command.has_marked = command.marked.count > 0 && view->awaits_lost;
     } else {
         Q_MARK(LEADERLESS_MOVED);
     }
@@ -181,8 +184,15 @@ static bool step(struct leaderless_replica *replica,
     if (effects.is_data_lost) {
         log_event(LOG_WARN, "lost_shard", "shard=%u", replica->group);
     }
+    if (effects.is_move_blocked && !replica->moving->has_warned) {
+        replica->moving->has_warned = true;
+        log_event(LOG_WARN, "removal_blocked",
+                  "shard=%u reason=\"start its silent replica, with or without its data, or give "
+                  "its writes up with --removed-wait-ms 0 on the others\"",
+                  replica->group);
+    }
     if (effects.proposes) {
-        propose_placed(replica);
+        propose_placed(replica, view);
     }
     if (effects.logs_floor) {
         leaderless_log_jump(replica, &(struct vector){.floor = effects.floor});

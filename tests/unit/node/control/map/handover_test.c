@@ -311,6 +311,105 @@ TEST(a_late_node_sets_its_writes_aside_and_any_member_can_merge_them)
     loose_close();
 }
 
+static void restart_all_but_leaver(void)
+{
+    for (node_id id = 1; id <= world.count; id++) {
+        if (id != leaver) {
+            world_crash(&world, id, 0);
+            root_start(&world, id);
+        }
+    }
+}
+
+TEST(wall_clocks_that_step_forward_end_no_wait)
+{
+    begin(false);
+    remove_leaver();
+    root_run_for(&world, 2000);
+    for (node_id id = 1; id <= world.count; id++) {
+        world.places[id].wall_ahead_ms = 10 * WAIT_MS;
+    }
+    root_run_for(&world, 5000);
+    EXPECT(root_map(&world)->awaited_count == 1);
+    return_and_stop();
+    EXPECT(loose_holds(other, LEVEL_ALL, "k", "unique"));
+    loose_close();
+}
+
+TEST(a_sender_whose_wall_clock_steps_forward_keeps_offering_its_file)
+{
+    begin(false);
+    remove_leaver();
+    loose_cut_off(leaver, false);
+    for (int i = 0; i < PATIENCE_MS && !handover_is_pending(loose_node(leaver)->control); i++) {
+        root_step(&world);
+    }
+    loose_cut_off(leaver, true);
+    world.places[leaver].wall_ahead_ms = 10 * WAIT_MS;
+    root_run_for(&world, 2000);
+    REQUIRE(files_of(leaver).sendable_count == 1);
+    return_and_stop();
+    EXPECT(loose_holds(other, LEVEL_ALL, "k", "unique"));
+    loose_close();
+}
+
+TEST(a_wait_goes_on_where_it_was_after_all_members_restart)
+{
+    begin(false);
+    remove_leaver();
+    root_run_for(&world, 3 * WAIT_MS / 4);
+    restart_all_but_leaver();
+    root_run_for(&world, WAIT_MS / 8);
+    EXPECT(root_map(&world)->awaited_count == 1);
+    root_run_for(&world, WAIT_MS / 2);
+    EXPECT(root_map(&world)->awaited_count == 0);
+    loose_close();
+}
+
+/* As after 16 replacements, all later than the leaver's write, while the stable time stood still.
+ */
+static hlc_time add_departed_origins(void)
+{
+    struct leaderless_replica *replica =
+        groups_leaderless(loose_node(other)->groups, loose_shard());
+    loose_set(other, LEVEL_ONE, "later", "value");
+    struct vector departed = {0};
+    for (origin_id origin = 100; origin < 116; origin++) {
+        REQUIRE(vector_add(&departed, (struct dot){replica->shards->newest, origin}));
+    }
+    leaderless_log_jump(replica, &departed);
+    root_run_for(&world, 1000);
+    return departed.entries[0].hlc;
+}
+
+TEST(a_move_raises_no_floor_over_the_writes_of_a_lost_replica_that_may_return)
+{
+    begin(false);
+    const hlc_time departure = add_departed_origins();
+    begin_removal(leaver);
+    root_run_for(&world, 10000);
+    EXPECT(groups_leaderless(loose_node(other)->groups, loose_shard())->core.applied.floor <
+           departure);
+    return_and_stop();
+    EXPECT(loose_holds(other, LEVEL_ALL, "k", "unique"));
+    loose_close();
+}
+
+TEST(that_move_ends_if_the_operator_awaits_nobody)
+{
+    begin(false);
+    (void)add_departed_origins();
+    begin_removal(leaver);
+    root_run_for(&world, 10000);
+    EXPECT(cluster_map_node(root_map(&world), leaver) != NULL);
+    for (node_id id = 1; id <= world.count; id++) {
+        loose_node(id)->ctx->options.removed_wait_ms = 0;
+    }
+    root_run_for(&world, 10000);
+    EXPECT(cluster_map_node(root_map(&world), leaver) == NULL);
+    loose_close();
+}
+
 /* The node's first news is that its removal was cancelled after it had lost its replica. */
 TEST(a_member_saves_a_dropped_replica_and_goes_on)
 {

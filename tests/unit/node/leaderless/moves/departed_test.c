@@ -110,6 +110,7 @@ static void open_cluster(void)
     fleet->options.replication = MACHINES;
     fleet->options.shard_count = 1;
     fleet->options.dead_after_ms = 2000;
+    fleet->options.removed_wait_ms = 86400000;
     fleet->options.log_keep_bytes = UINT64_C(64) * 1024 * 1024;
     fleet->options.wal_segment_size = UINT64_C(4) * 1024 * 1024;
     fleet_found(fleet);
@@ -266,6 +267,8 @@ TEST(moves_end_when_the_departed_origins_have_written)
         const node_id place = (node_id)(1 + round % MACHINES);
         replace(place);
         write_round(place, round);
+        /* The rest is kept for moves that drop a replica which may return. */
+        EXPECT(departed_count(shard_now(), &replica_at(place)->core.applied) <= DEPARTED_MAX / 2);
     }
     EXPECT(all_keep_rounds(REPLACEMENTS));
     close_cluster();
