@@ -14,6 +14,7 @@ import { align, timesOf } from "../src/views/overview/series";
 import { entryText } from "../src/views/raft/sentences";
 import { timeoutSentence } from "../src/views/raft/timeouts";
 import { parseQuota } from "../src/views/usage/quota";
+import { mergeUsers } from "../src/views/usage/user_load";
 
 export function worstFindingLeads(): void {
   const shard = { id: 1, replicas: [1, 2, 3] };
@@ -31,6 +32,27 @@ export function worstFindingLeads(): void {
   // A node of 0.7.0 sends no findings.
   assert.deepEqual(headline({}), ["warn", "Not rated"]);
   assert.deepEqual(headline({ shards: [{ ...shard, available: false }] }), ["bad", "Not rated"]);
+}
+
+export function usersAreAddedUp(): void {
+  const row = (user: string, requests: number, others: number) => ({
+    user,
+    connections: others,
+    requests_per_second: requests,
+    input_bytes_per_second: others,
+    output_bytes_per_second: others,
+    time_us_per_second: others,
+    delays_per_second: others,
+    refusals_per_second: others,
+  });
+  const rows = [row("idle", 0, 1), row("shop", 4, 1), row("jobs", 6, 1), row("leak", 0, 9)];
+  assert.deepEqual(mergeUsers([...rows, row("shop", 3, 2)]), [
+    row("shop", 7, 3),
+    row("jobs", 6, 1),
+    row("leak", 0, 9),
+    row("idle", 0, 1),
+  ]);
+  assert.deepEqual(rows[1], row("shop", 4, 1));
 }
 
 /** The bytes of each text; null if it is no size. */

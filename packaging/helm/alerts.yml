@@ -129,7 +129,12 @@ groups:
       - alert: QuorateClientsRefused
         expr: increase(quorate_clients_closed_total{reason="limit"}[5m]) > 0
         annotations:
-          summary: "{{ $labels.instance }} has as many clients as it may have: raise clients-max, or find who leaves connections open."
+          summary: "{{ $labels.instance }} has as many clients as it may have: quorate doctor names the user with the most."
+      - alert: QuorateUserRefused
+        expr: quorate_user_refusing > 0
+        for: 1m
+        annotations:
+          summary: "{{ $labels.instance }} refuses connections of {{ $labels.user }}: find its leak, or raise its maxconnections."
       - alert: QuorateClockOff
         expr: abs(quorate_wall_clock_seconds - timestamp(quorate_wall_clock_seconds)) > 0.5
         for: 1m

@@ -463,9 +463,13 @@ bool load_is_crossing_shards(const struct load *load)
 
 void load_note_failover(struct load *load, uint64_t old_cluster_id, const struct cluster_map *map)
 {
-    struct reader r = reader_of(bytes_of(map->users[0].passwords[0].bytes, sizeof(uint32_t)));
+    struct cluster_user user = {0};
+    if (map->user_count > 0) {
+        cluster_map_user(map, 0, &user);
+    }
+    struct reader r = reader_of(bytes_of(user.passwords[0].bytes, sizeof(uint32_t)));
     load->fenced_cluster_id = old_cluster_id;
-    load->user.recovered = map->user_count > 0 ? read_u32(&r) : 0;
+    load->user.recovered = read_u32(&r);
     check_user(load, load->user.acknowledged);
 }
 

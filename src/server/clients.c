@@ -1,7 +1,9 @@
 /* The client listeners of a node. Connects each client connection (net) to a session (front), by
  * implementing net's callbacks with front's functions. */
 #include "base/err.h"
+#include "base/min_max.h"
 #include "base/os/log.h"
+#include "front/acl/usage.h"
 #include "front/http/origin.h"
 #include "front/http/overflow.h"
 #include "server/server_private.h"
@@ -45,6 +47,14 @@ static size_t resp_clients(const struct server *server)
     return count;
 }
 
+/* The limit covers all RESP listeners together, but each listener counts only its own
+ * connections. */
+size_t server_clients_available(const struct server *server)
+{
+    const size_t count = resp_clients(server) - server->front.reserved_count;
+    return server->config.connections_max - min_u64(count, server->config.connections_max);
+}
+
 static void *opened(void *context, struct connection *connection, const char *peer)
 {
     struct client_listener *listener = context;
@@ -58,13 +68,15 @@ static void *opened(void *context, struct connection *connection, const char *pe
         return session_new(&listener->server->front, listener->kind, peer, clients_wake,
                            connection);
     }
-    /* The limit covers all RESP listeners together, but each listener counts only its own
-     * connections. */
-    if (resp_clients(listener->server) >= listener->server->config.connections_max) {
+    struct front *front = &listener->server->front;
+    const bool is_full = server_clients_available(listener->server) == 0;
+    if (is_full && (!front->checks_access || front->reserved_count == RESERVED_CLIENTS_MAX)) {
         return NULL;
     }
-    struct session *session =
-        session_new(&listener->server->front, listener->kind, peer, clients_wake, connection);
+    struct session *session = session_new(front, listener->kind, peer, clients_wake, connection);
+    if (is_full) {
+        session_set_reserved(session);
+    }
     session_set_listener(session, listener->front);
     char local[ADDRESS_TEXT_SIZE_MAX];
     connection_print_local(connection, local);
@@ -85,6 +97,11 @@ static void added(void *session, size_t size)
 static struct buf *output(void *session)
 {
     return session_output(session);
+}
+
+static void sent(void *session, size_t size)
+{
+    session_output_sent(session, size);
 }
 
 static bool is_output_early(void *session)
@@ -147,9 +164,10 @@ static bool is_polling(void *session)
     return session_is_polling(session);
 }
 
+/* Evicting a reserved connection would make no room. The front end limits their time itself. */
 static bool is_anonymous(void *session)
 {
-    return session_is_anonymous(session);
+    return session_is_anonymous(session) && !session_is_reserved(session);
 }
 
 static void overflowed(void *session)
@@ -166,7 +184,7 @@ static void closed(void *session)
 static const char *refusal_of(enum session_kind kind)
 {
     switch (kind) {
-    case SESSION_RESP: return "-ERR max number of clients reached\r\n";
+    case SESSION_RESP: return "-ERR " CLIENTS_MAX_TEXT "\r\n";
     case SESSION_HTTP:
         return "HTTP/1.1 503 Service Unavailable\r\nContent-Length: 0\r\nConnection: close\r\n\r\n";
     case SESSION_RING: return ""; /* Thrift can send an error only in reply to a call. */
@@ -183,6 +201,7 @@ struct connection_owner clients_owner(
         .reserve = reserve,
         .added = added,
         .output = output,
+        .sent = sent,
         .is_output_early = is_output_early,
         .memory = memory,
         .is_full = is_full,
@@ -205,6 +224,7 @@ struct connection_limits clients_limits(enum session_kind kind)
 {
     struct connection_limits limits = connection_limits_default();
     limits.finishes_at_eof = kind == SESSION_RESP; /* Or dead subscribers would never be closed. */
+    limits.reserved_max = kind == SESSION_RESP ? RESERVED_CLIENTS_MAX : 0;
     if (kind == SESSION_HTTP) {
         limits.overflow_max = HTTP_OVERFLOW_MAX;
         limits.evict_after_ms = HTTP_EVICT_AFTER_MS;
@@ -463,7 +483,7 @@ size_t server_clients(const struct server *server)
 struct client_traffic server_client_traffic(void *context)
 {
     const struct server *server = context;
-    struct client_traffic traffic = {0};
+    struct client_traffic traffic = {.refused = server->front.reserved_refused};
     for (size_t i = 0; i < server->config.listener_count; i++) {
         if (server->resp[i].listener != NULL) {
             const struct listener_stats stats = listener_stats(server->resp[i].listener);

@@ -158,6 +158,8 @@ struct client_listener *server_listener_at(struct server *server,
                                            const char **out_name);
 /* Connections that still have a session. */
 size_t server_clients(const struct server *server);
+/* How many more Redis clients --clients-max allows. */
+size_t server_clients_available(const struct server *server);
 /* For struct metrics; `context` is the server. */
 struct client_traffic server_client_traffic(void *context);
 

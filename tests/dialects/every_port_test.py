@@ -13,6 +13,7 @@ import signal
 import socket
 import struct
 import sys
+import time
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path.insert(0, str(ROOT / "tests" / "e2e"))
@@ -344,6 +345,45 @@ def lab():
         login = {"Authorization": f"Bearer {token}"}
         equal(ask(port, "GET", "/v1/lab", {"Host": FOREIGN, **login})[0], 200)
         equal(ask(port, "POST", "/v1/lab/heal", {"Origin": f"http://{FOREIGN}", **login})[0], 403)
+
+
+def expect_limits(node, port):
+    def counted(name):
+        page = http_get(node.http(1), "/metrics", headers=basic("admin"))[2].decode()
+        return int(re.search(rf'^quorate_user_{name}\S*"default"}} (\d+)$', page, re.M)[1])
+
+    path = "/status" if port == node.http(1) else "/1"
+    request, answer = {"resp": (b"PING\r\n", b"+PONG"), "thrift": (HELLO, b"\x80\x01"),
+                       "http": (f"GET {path} HTTP/1.1\r\nHost: a\r\n\r\n".encode(), b"HTTP/1.1 ")
+                       }[node.ports[port]]
+    wait_until(lambda: counted("connections") == 0, WAIT_S, "the last connection is closed")
+    delays, refusals, count = counted("delays"), counted("refusals"), 80
+    with socket.create_connection(("127.0.0.1", port), WAIT_S) as client:
+        began = time.monotonic()
+        client.sendall(request * count)
+        received = b""
+        while received.count(answer) < count:
+            more = client.recv(65536)
+            expect(more, f"port {port} has closed after {received[-200:]}")
+            received += more
+        # A slow machine may need longer for the requests than their limit allows them.
+        expect(counted("delays") > delays or time.monotonic() - began > 0.5, f"port {port}")
+        refusal = first_answer(port, request)
+        expect(b"maxconnections=1" in refusal or (request, refusal) == (HELLO, b""), refusal)
+        equal(counted("refusals"), refusals + 1)
+
+
+@case("a user's limits on connections and requests hold on every kind of port")
+def limits():
+    for profile in "raft-keys", "ring":
+        with Node(profile) as node:
+            with Resp(node.resp(1), WAIT_S) as client:
+                for words in (["admin", "on", ">secret", "~*", "+@all"],
+                              ["default", "maxconnections=1", "maxrate=50"]):
+                    wait_until(lambda words=words: client.command("ACL", "SETUSER", *words) == "OK",
+                               WAIT_S, words)
+            for port in node.ports:
+                expect_limits(node, port)
 
 
 @case("with optional TLS, only the connections that use it may name any host")

@@ -260,7 +260,7 @@ def archives():
 
 @case("what the console reads, and commands of any type")
 def console():
-    for name in ("session", "doctor", "slowlog", "top-keys",
+    for name in ("session", "doctor", "slowlog", "top-keys", "top-users",
                  "history", "lag", "shards/0", "shards/1", "shards/1/trace"):
         ask(200, "GET", f"/v1/cluster/{name}")
         ask(400, "GET", f"/v1/cluster/{name}?ttl=1")

@@ -189,6 +189,21 @@ export interface TopKeys {
   scanned_percent: number;
 }
 
+export interface UserLoad {
+  user: string;
+  connections: number;
+  requests_per_second: number;
+  input_bytes_per_second: number;
+  output_bytes_per_second: number;
+  time_us_per_second: number;
+  delays_per_second: number;
+  refusals_per_second: number;
+}
+
+export interface TopUsers {
+  users: UserLoad[];
+}
+
 export interface Events {
   events: { unix_ms: number; version: number; text: string }[];
 }

@@ -16,7 +16,7 @@ static bool has_no_keyspace(const json_t *user)
     return json_is_array(keyspaces) && json_array_size(keyspaces) == 0;
 }
 
-/* Appends the user's command rules and its selectors. */
+/* Appends the user's command rules, its selectors and its limits. */
 static void append_commands(struct buf *out, const json_t *user)
 {
     static const char *const parts[] = {"keys", "channels", "commands"};
@@ -27,6 +27,13 @@ static void append_commands(struct buf *out, const json_t *user)
         for (size_t k = 0; k < 3; k++) {
             const char *rules = cluster_text(json_array_get(selectors, i), parts[k]);
             buf_append_format(out, "%s%s", rules, k == 2 ? ")" : rules[0] != '\0' ? " " : "");
+        }
+    }
+    static const char *const limits[] = {"maxconnections", "maxrate"};
+    for (size_t i = 0; i < sizeof limits / sizeof limits[0]; i++) {
+        if (cluster_number(user, limits[i]) > 0) {
+            buf_append_format(out, " %s=%lld", limits[i],
+                              (long long)cluster_number(user, limits[i]));
         }
     }
 }

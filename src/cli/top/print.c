@@ -197,7 +197,7 @@ void top_picture_draw(const struct top_picture *picture,
         add_line(&screen, "", "");
     }
     struct buf line = {0};
-    buf_append_text(&line, "q quits; k keys, s slow; order by");
+    buf_append_text(&line, "q quits; k keys, s slow, u users; order by");
     for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
         buf_append_format(&line, keys[i].order == order ? " [%s]" : " %s", keys[i].text);
     }

@@ -1,6 +1,7 @@
 #include "cli/top/report.h"
 
 #include "base/array.h"
+#include "base/min_max.h"
 #include "base/text/hex.h"
 #include "cli/connect/cluster_client.h"
 #include "cli/table.h"
@@ -12,7 +13,7 @@
 #define COLUMNS_MAX 12
 #define ROWS_SHOWN  10 /* Limit when the height is unlimited. */
 
-/* How rows of different nodes about the same key are combined. */
+/* How rows of different nodes about the same key or user are combined. */
 enum merge { MERGE_NONE, MERGE_SUM, MERGE_MAX };
 
 /* One list in a node's page, shown as a table. Rows are sorted by the first column, then by the
@@ -72,13 +73,26 @@ static const struct section {
       {"command", "command", -8},
       {"keys", "keys", -16},
       {"argument", "argument", 0}}},
+    {"users",
+     "Users (all but clients are per second)",
+     TOP_VIEW_USERS,
+     MERGE_SUM,
+     {{"requests_per_second", "requests", 9},
+      {"connections", "clients", 7},
+      {"input_bytes_per_second", "in", 10},
+      {"output_bytes_per_second", "out", 10},
+      {"time_us_per_second", "time ms", 8},
+      {"delays_per_second", "delays", 6},
+      {"refusals_per_second", "refused", 7},
+      {"user", "user", 0}}},
 };
 
 #define SECTION_COUNT (sizeof SECTIONS / sizeof SECTIONS[0])
 
 const char *top_view_path(enum top_view view)
 {
-    static const char *const PATHS[] = {"/metrics", "/v1/cluster/top-keys", "/v1/cluster/slowlog"};
+    static const char *const PATHS[] = {"/metrics", "/v1/cluster/top-keys", "/v1/cluster/slowlog",
+                                        "/v1/cluster/top-users"};
     return PATHS[view];
 }
 
@@ -96,6 +110,7 @@ static bool is_same_row(const struct section *section, const json_t *a, const js
 {
     const bool is_hidden = json_is_null(json_object_get(a, "key"));
     return section->merge != MERGE_NONE && has_same(a, b, "keyspace") && has_same(a, b, "key") &&
+           has_same(a, b, "user") &&
            (!is_hidden || (section->merge == MERGE_MAX && has_same(a, b, "bytes")));
 }
 
@@ -106,16 +121,24 @@ static bool goes_before(const struct section *section, const json_t *a, const js
     return cluster_number(a, field) > cluster_number(b, field);
 }
 
+/* Merges the numbers of `old` into `row`. */
+static void merge_row(const struct section *section, json_t *row, const json_t *old)
+{
+    for (const struct table_column *column = section->columns; column->field != NULL; column++) {
+        if (json_is_integer(json_object_get(row, column->field))) {
+            const uint64_t other = (uint64_t)cluster_number(old, column->field);
+            const uint64_t own = (uint64_t)cluster_number(row, column->field);
+            const uint64_t merged = section->merge == MERGE_SUM ? other + own : max_u64(other, own);
+            (void)json_object_set_new(row, column->field, json_integer((json_int_t)merged));
+        }
+    }
+}
+
 static void add_row(const struct section *section, json_t *rows, json_t *row)
 {
-    const char *field = section->columns[0].field;
     for (size_t i = 0; i < json_array_size(rows); i++) {
         if (is_same_row(section, row, json_array_get(rows, i))) {
-            const uint64_t old = (uint64_t)cluster_number(json_array_get(rows, i), field);
-            const uint64_t own = (uint64_t)cluster_number(row, field);
-            const uint64_t higher = old > own ? old : own;
-            const uint64_t merged = section->merge == MERGE_SUM ? old + own : higher;
-            (void)json_object_set_new(row, field, json_integer((json_int_t)merged));
+            merge_row(section, row, json_array_get(rows, i));
             (void)json_array_remove(rows, i);
             break;
         }
@@ -191,7 +214,7 @@ static void append_readable(struct buf *out, const char *field, int64_t number)
 {
     const time_t seconds = (time_t)(number / 1000);
     struct tm parts;
-    if (strcmp(field, "bytes") == 0) {
+    if (strstr(field, "bytes") != NULL) {
         char text[SIZE_TEXT_SIZE];
         buf_append_text(out, size_text(number, text));
     } else if (strcmp(field, "unix_ms") == 0 && gmtime_r(&seconds, &parts) != NULL) {
@@ -199,7 +222,7 @@ static void append_readable(struct buf *out, const char *field, int64_t number)
                           parts.tm_hour, parts.tm_min, parts.tm_sec);
     } else {
         buf_append_format(out, "%lld",
-                          (long long)(strcmp(field, "took_us") == 0 ? number / 1000 : number));
+                          (long long)(strstr(field, "_us") != NULL ? number / 1000 : number));
     }
 }
 
@@ -285,7 +308,7 @@ void top_report_draw(const json_t *report, const struct top_frame *frame, struct
         buf_clear(&text);
         buf_chop_to(out, start);
         append_sections(report, rows_max, &text);
-        buf_append_text(&text, "q quits; n nodes, k keys, s slow\n");
+        buf_append_text(&text, "q quits; n nodes, k keys, s slow, u users\n");
         fits = append_clipped(buf_bytes(&text), frame, out);
     }
     buf_deinit(&text);

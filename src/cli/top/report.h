@@ -1,10 +1,11 @@
-/* The views of `quorate top` that merge one JSON page of each node: keys, and slow commands. */
+/* The views of `quorate top` that merge one JSON page of each node: keys, slow commands and users.
+ */
 #ifndef Q_CLI_TOP_REPORT_H
 #define Q_CLI_TOP_REPORT_H
 
 #include "cli/top/picture.h"
 
-enum top_view { TOP_VIEW_NODES, TOP_VIEW_KEYS, TOP_VIEW_SLOW };
+enum top_view { TOP_VIEW_NODES, TOP_VIEW_KEYS, TOP_VIEW_SLOW, TOP_VIEW_USERS };
 
 /* Returns the HTTP path that each node is asked for in this view. */
 const char *top_view_path(enum top_view view);

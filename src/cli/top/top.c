@@ -135,6 +135,8 @@ static void listen(struct top *top, int fd, uint64_t until_ms)
             top->view = TOP_VIEW_NODES;
         } else if (key == 'k' || key == 's') {
             top->view = key == 'k' ? TOP_VIEW_KEYS : TOP_VIEW_SLOW;
+        } else if (key == 'u') {
+            top->view = TOP_VIEW_USERS;
         }
         break;
     }
@@ -228,7 +230,7 @@ static void wait_until(struct top *top, uint64_t until_ms)
     }
 }
 
-/* Prints the keys or slow view once. Returns false if no node has answered. */
+/* Prints the view of keys, slow commands or users once. Returns false if no node has answered. */
 static bool report_once(struct top *top)
 {
     const struct cluster_client *client = &top->request->client;

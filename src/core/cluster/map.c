@@ -19,7 +19,9 @@ void cluster_map_copy(struct cluster_map *to, const struct cluster_map *from)
     memcpy(to->gone, from->gone, from->gone_count * sizeof from->gone[0]);
     memcpy(to->nodes, from->nodes, from->node_count * sizeof from->nodes[0]);
     memcpy(to->shards, from->shards, from->shard_count * sizeof from->shards[0]);
-    memcpy(to->users, from->users, from->user_count * sizeof from->users[0]);
+    memcpy(to->users.ends, from->users.ends, from->user_count * sizeof from->users.ends[0]);
+    memcpy(to->users.records, from->users.records,
+           cluster_map_user_records(from, 0, from->user_count).size);
 }
 
 /* --- Lookups ---------------------------------------------------------------------------------- */

@@ -198,7 +198,7 @@ struct cluster_map {
     struct cluster_gone gone[CLUSTER_GONE_MAX];
     struct cluster_node nodes[CLUSTER_NODES_MAX];
     struct cluster_shard shards[CLUSTER_SHARDS_MAX];
-    struct cluster_user users[CLUSTER_USERS_MAX];
+    struct cluster_users users;
 };
 
 /* The initial map of a cluster: the nodes of `genesis`, all normal, and keyspace `default`, number

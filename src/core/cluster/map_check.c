@@ -329,8 +329,7 @@ static bool users_are_valid(const struct cluster_map *map)
         return false;
     }
     for (size_t i = 1; i < map->user_count; i++) {
-        const struct bytes before = bytes_of_text(map->users[i - 1].name);
-        if (bytes_compare(before, bytes_of_text(map->users[i].name)) >= 0) {
+        if (bytes_compare(cluster_map_user_name(map, i - 1), cluster_map_user_name(map, i)) >= 0) {
             return false;
         }
     }

@@ -248,9 +248,7 @@ static void write_users(struct writer *w, const struct cluster_map *map)
 {
     write_u64(w, map->users_changed);
     write_u16(w, (uint16_t)map->user_count);
-    for (size_t i = 0; i < map->user_count; i++) {
-        cluster_user_write(w, &map->users[i]);
-    }
+    write_bytes(w, cluster_map_user_records(map, 0, map->user_count));
 }
 
 static void write_awaited(struct writer *w, const struct cluster_map *map)
@@ -663,14 +661,16 @@ static bool replace_users(struct cluster_map *map, struct reader *r)
 {
     map->users_changed = read_u64(r);
     const size_t count = read_u16(r);
-    if (count > CLUSTER_USERS_MAX || map->users_changed == 0) {
-        return false;
+    map->user_count = 0;
+    for (size_t i = 0; i < count && !r->failed; i++) {
+        struct reader start = *r;
+        struct cluster_user checked;
+        cluster_user_read(r, &checked);
+        r->failed =
+            r->failed || !cluster_map_splice_users(
+                             map, i, i, read_bytes(&start, reader_left(&start) - reader_left(r)));
     }
-    map->user_count = count;
-    for (size_t i = 0; i < count; i++) {
-        cluster_user_read(r, &map->users[i]);
-    }
-    return !r->failed;
+    return !r->failed && map->users_changed > 0;
 }
 
 static bool replace_awaited(struct cluster_map *map, struct reader *r)

@@ -1,5 +1,7 @@
 #include "core/cluster/user.h"
 
+#include "base/array.h"
+#include "base/check.h"
 #include "base/err.h"
 #include "core/cluster/map.h"
 
@@ -110,4 +112,69 @@ void cluster_user_read_name(struct reader *r, struct cluster_user *out_user)
     memset(out_user, 0, sizeof *out_user);
     read_text(r, out_user->name, sizeof out_user->name);
     r->failed = r->failed || !cluster_user_name_is_valid(bytes_of_text(out_user->name));
+}
+
+/* ---- the users of a map ---- */
+
+static size_t start_of(const struct cluster_map *map, size_t index)
+{
+    return index > 0 ? map->users.ends[index - 1] : 0;
+}
+
+struct bytes cluster_map_user_records(const struct cluster_map *map, size_t first, size_t end)
+{
+    Q_CHECK(first <= end && end <= map->user_count);
+    const size_t start = start_of(map, first);
+    return bytes_of(map->users.records + start, start_of(map, end) - start);
+}
+
+struct bytes cluster_map_user_name(const struct cluster_map *map, size_t index)
+{
+    struct reader r = reader_of(cluster_map_user_records(map, index, index + 1));
+    const size_t size = read_u16(&r);
+    return read_bytes(&r, size);
+}
+
+void cluster_map_user(const struct cluster_map *map, size_t index, struct cluster_user *out_user)
+{
+    struct reader r = reader_of(cluster_map_user_records(map, index, index + 1));
+    cluster_user_read(&r, out_user);
+    Q_CHECK(reader_is_done(&r));
+}
+
+bool cluster_map_find_user(const struct cluster_map *map, const char *name, size_t *out_index)
+{
+    const struct bytes wanted = bytes_of_text(name);
+    const size_t index =
+        LOWER_BOUND(i, map->user_count, bytes_compare(cluster_map_user_name(map, i), wanted) < 0);
+    *out_index = index;
+    return index < map->user_count && bytes_equal(cluster_map_user_name(map, index), wanted);
+}
+
+bool cluster_map_splice_users(struct cluster_map *map,
+                              size_t first,
+                              size_t end,
+                              struct bytes record)
+{
+    struct cluster_users *users = &map->users;
+    const struct bytes later = cluster_map_user_records(map, end, map->user_count);
+    const size_t later_count = map->user_count - end;
+    const size_t old_offset = start_of(map, end);
+    const size_t new_offset = start_of(map, first) + record.size;
+    const size_t new_end = first + (record.size > 0 ? 1 : 0);
+    if (new_end + later_count > CLUSTER_USERS_MAX ||
+        new_offset + later.size > CLUSTER_USERS_SIZE_MAX) {
+        return false;
+    }
+    memmove(users->records + new_offset, later.data, later.size);
+    memmove(users->ends + new_end, users->ends + end, later_count * sizeof users->ends[0]);
+    map->user_count = new_end + later_count;
+    for (size_t i = new_end; i < map->user_count; i++) {
+        users->ends[i] = (uint32_t)(users->ends[i] - old_offset + new_offset);
+    }
+    if (record.size > 0) {
+        memcpy(users->records + start_of(map, first), record.data, record.size);
+        users->ends[first] = (uint32_t)new_offset;
+    }
+    return true;
 }

@@ -9,14 +9,20 @@
 #include "base/cursor.h"
 #include "core/cluster/choices.h"
 
-/* Users are applications and roles, not people. The limit is low because a change to one user sends
- * all users to the other nodes. */
-#define CLUSTER_USERS_MAX 64
+/* Users are applications and roles, not people: a change to one sends all to the other nodes. */
+#define CLUSTER_USERS_MAX 1024
+/* The limit before cluster version 8. */
+#define CLUSTER_USERS_MAX_7 64
 /* Room for an old and a new password during a rotation, and two spares. */
 #define USER_PASSWORDS_MAX 4
 /* Both sizes include the terminator. */
 #define USER_NAME_SIZE  64
 #define USER_RULES_SIZE 8192
+/* The largest encoding of one user, and of all together: about 1 MiB. */
+#define USER_RECORD_SIZE_MAX   ((size_t)16602)
+#define CLUSTER_USERS_SIZE_MAX (CLUSTER_USERS_MAX_7 * USER_RECORD_SIZE_MAX)
+
+struct cluster_map;
 
 struct password_salt {
     uint8_t bytes[16];
@@ -43,6 +49,13 @@ struct cluster_user {
     char commands[USER_RULES_SIZE]; /* "-@all +@read -keys" */
 };
 
+/* The users of a map, in the order of their names. They are kept encoded, because a typical one
+ * then takes a hundredth of its struct. */
+struct cluster_users {
+    uint32_t ends[CLUSTER_USERS_MAX]; /* Offsets in `records`. */
+    uint8_t records[CLUSTER_USERS_SIZE_MAX];
+};
+
 #define USER_NAME_RULE                                                                             \
     "the name of a user has 1 to 63 of A-Z a-z 0-9 . _ - @ + : and begins with neither . nor -"
 
@@ -54,5 +67,18 @@ void cluster_user_write(struct writer *w, const struct cluster_user *user);
 void cluster_user_read(struct reader *r, struct cluster_user *out_user);
 void cluster_user_write_name(struct writer *w, const struct cluster_user *user);
 void cluster_user_read_name(struct reader *r, struct cluster_user *out_user);
+
+/* The encodings of the map's users from index `first` up to, but not including, `end`. */
+struct bytes cluster_map_user_records(const struct cluster_map *map, size_t first, size_t end);
+struct bytes cluster_map_user_name(const struct cluster_map *map, size_t index);
+void cluster_map_user(const struct cluster_map *map, size_t index, struct cluster_user *out_user);
+/* Returns whether the user exists. Either way, `out_index` is its place in the order of names. */
+bool cluster_map_find_user(const struct cluster_map *map, const char *name, size_t *out_index);
+/* Replaces the users from `first` up to `end` by one encoded user, or by none if `record` is empty.
+ * Returns false, and changes nothing, if the users would exceed their number or size. */
+bool cluster_map_splice_users(struct cluster_map *map,
+                              size_t first,
+                              size_t end,
+                              struct bytes record);
 
 #endif

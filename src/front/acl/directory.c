@@ -1,11 +1,13 @@
 #include "front/acl/directory.h"
 
+#include "base/array.h"
 #include "base/check.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "front/acl/http_access.h"
 #include "front/acl/initial_admin.h"
 #include "front/acl/resp_access.h"
+#include "front/acl/rules.h"
 #include "front/acl/selectors.h"
 #include "front/acl/user_change.h"
 
@@ -14,13 +16,6 @@ static const struct cluster_user open_default = {.name = USER_DEFAULT,
                                                  .takes_any_password = true,
                                                  .keys = "~*",
                                                  .commands = "+@all"};
-
-/* Returns the session after `session`, or the first if that is NULL; NULL at the end. */
-static struct session *next_session(struct front *front, struct session *session)
-{
-    struct list *link = session != NULL ? session->link.next : front->sessions.next;
-    return link != NULL && link != &front->sessions ? LIST_ITEM(link, struct session, link) : NULL;
-}
 
 /* ---- following the map ---- */
 
@@ -32,46 +27,77 @@ static void free_script_rights(struct directory *directory)
     heap_free(directory->script_rights);
 }
 
-/* `records` are sorted by name. */
-static void compile(struct directory *directory,
-                    const struct cluster_user *records,
-                    size_t record_count)
+static struct user *find_user(const struct directory *directory, struct bytes name)
 {
-    size_t room = record_count + 1;
-    for (size_t i = 0; i < record_count; i++) {
-        room += selectors_count(&records[i]);
+    struct user **users = directory->users;
+    const size_t at = LOWER_BOUND(i, directory->user_count,
+                                  bytes_compare(bytes_of_text(users[i]->record.name), name) < 0);
+    const bool is_there =
+        at < directory->user_count && bytes_equal(bytes_of_text(users[at]->record.name), name);
+    return is_there ? users[at] : NULL;
+}
+
+/* Returns the directory's user if its record is the same, and otherwise a new one. */
+static struct user *compile(const struct directory *directory, const struct cluster_user *record)
+{
+    struct user *old = find_user(directory, bytes_of_text(record->name));
+    if (old != NULL && cluster_user_equal(&old->record, record)) {
+        return old;
     }
-    struct user *users = heap_alloc(room * sizeof *users);
-    size_t count = 0;
-    while (count < record_count && strcmp(records[count].name, USER_DEFAULT) < 0) {
-        user_init(&users[count], &records[count]);
-        count++;
+    struct user *user = heap_alloc((1 + selectors_count(record)) * sizeof *user);
+    user_init(user, record);
+    selectors_init(user, user + 1);
+    user->usage = old != NULL ? old->usage : usage_new();
+    if (!directory->is_open_to_all) {
+        usage_set_limits(user->usage, rules_maximum(record, MAXIMUM_CONNECTIONS),
+                         rules_maximum(record, MAXIMUM_RATE));
     }
-    const size_t place = count;
-    if (place == record_count || strcmp(records[place].name, USER_DEFAULT) != 0) {
-        users[count++] = directory->unrestricted;
+    return user;
+}
+
+/* Takes over `users`, which are sorted by name and include `default`. The caller frees the earlier
+ * ones. */
+static void install(struct directory *directory, struct user **users, size_t count)
+{
+    free_script_rights(directory);
+    directory->script_rights = heap_alloc(count * sizeof *directory->script_rights);
+    directory->users = users;
+    directory->user_count = count;
+    directory->has_map = true;
+    for (size_t i = 0; i < count; i++) {
+        users[i]->index = i;
     }
-    for (size_t i = place; i < record_count; i++) {
-        user_init(&users[count++], &records[i]);
-    }
-    for (size_t i = 0, end = count; i < count; i++) {
-        end += selectors_init(&users[i], &users[end]);
-    }
-    const bool is_open = user_is_anybody(&users[place].record);
-    directory->anonymous = is_open && directory->initial == NULL ? &users[place] : NULL;
+    const struct user *of_default = find_user(directory, bytes_of_text(USER_DEFAULT));
+    Q_CHECK(of_default != NULL);
+    const bool is_open = user_is_anybody(&of_default->record);
+    directory->anonymous = is_open && directory->initial == NULL ? of_default : NULL;
     if (is_open && directory->initial != NULL) {
         log_event(LOG_WARN, "cluster_open", "reason=\"%s\"",
                   "the user default needs no password. This node refuses it, but nodes without "
                   "--admin-password-file serve it; quorate user set default off closes them");
     }
     if (directory->is_open_to_all) {
+        directory->unrestricted.usage = of_default->usage;
         directory->anonymous = &directory->unrestricted;
     }
-    free_script_rights(directory);
-    directory->script_rights = heap_alloc(count * sizeof *directory->script_rights);
-    directory->users = users;
-    directory->user_count = count;
-    directory->has_map = true;
+}
+
+static void install_map(struct directory *directory, const struct cluster_map *map)
+{
+    size_t default_index = 0;
+    const bool has_default = cluster_map_find_user(map, USER_DEFAULT, &default_index);
+    const size_t count = map->user_count + (has_default ? 0 : 1);
+    struct user **users = heap_alloc(count * sizeof(struct user *));
+    for (size_t i = 0, stored = 0; i < count; i++) {
+        if (!has_default && i == default_index) {
+            users[i] = compile(directory, &open_default);
+            continue;
+        }
+        struct cluster_user record;
+        cluster_map_user(map, stored++, &record);
+        users[i] = compile(directory, &record);
+    }
+    install(directory, users, count);
 }
 
 /* Points the session from its old user to the recompiled one, and revokes what it has begun if it
@@ -88,7 +114,7 @@ static void recheck_session(struct session *session, const struct user *was_anon
         login->user = is_logged_out ? NULL : user;
     }
     const struct user *now = is_logged_out ? NULL : session_user(session);
-    if (before == NULL || (now != NULL && selectors_include(now, before))) {
+    if (before == NULL || now == before || (now != NULL && selectors_include(now, before))) {
         return;
     }
     if (session->kind == SESSION_RESP) {
@@ -101,20 +127,24 @@ static void recheck_session(struct session *session, const struct user *was_anon
 static void follow_map(struct directory *directory, const struct cluster_map *map)
 {
     struct front *front = directory->front;
-    struct user *before = directory->users;
+    struct user **before = directory->users;
     const struct user *was_anonymous = directory->anonymous;
     const size_t before_count = directory->user_count;
-    compile(directory, map->users, map->user_count);
+    install_map(directory, map);
     directory->version = map->users_changed;
-    for (size_t i = 0; i < before_count; i++) {
-        const struct cluster_user *record = &before[i].record;
-        const struct user *now = directory_find(directory, bytes_of_text(record->name));
-        if (now == NULL || !cluster_user_equal(&now->record, record)) {
-            login_forget_wrong_passwords(directory, record->name);
-        }
-    }
-    for (struct session *s = next_session(front, NULL); s != NULL; s = next_session(front, s)) {
+    for (struct session *s = session_next(front, NULL); s != NULL; s = session_next(front, s)) {
         recheck_session(s, was_anonymous);
+        usage_recheck(s);
+    }
+    for (size_t i = 0; i < before_count; i++) {
+        const struct user *now = find_user(directory, bytes_of_text(before[i]->record.name));
+        if (now == NULL) {
+            heap_free(before[i]->usage);
+        }
+        if (now != before[i]) {
+            login_forget_wrong_passwords(directory, before[i]->record.name);
+            heap_free(before[i]);
+        }
     }
     heap_free(before);
 }
@@ -125,9 +155,12 @@ static void adopt_token(struct directory *directory, const struct cluster_map *m
     initial_admin_turn(directory->initial, NULL); /* Without a map, it only hashes the password. */
     const struct cluster_user *admin = &initial_admin_user(directory->initial)->record;
     if (!directory->has_map && map != NULL && admin->password_count > 0) {
-        struct cluster_user records[] = {*admin, *admin};
-        memcpy(records[1].name, USER_DEFAULT, sizeof USER_DEFAULT);
-        compile(directory, records, 2);
+        struct cluster_user renamed = *admin;
+        memcpy(renamed.name, USER_DEFAULT, sizeof USER_DEFAULT);
+        struct user **users = heap_alloc(2 * sizeof(struct user *));
+        users[0] = compile(directory, admin);
+        users[1] = compile(directory, &renamed);
+        install(directory, users, 2);
     }
 }
 
@@ -137,7 +170,7 @@ static void wake_waiting(struct directory *directory)
 {
     struct front *front = directory->front;
     const uint64_t now_ms = directory_now_ms(directory);
-    for (struct session *s = next_session(front, NULL); s != NULL; s = next_session(front, s)) {
+    for (struct session *s = session_next(front, NULL); s != NULL; s = session_next(front, s)) {
         const bool awaits_map = s->login.is_waiting && s->login.attempt == NULL;
         if (awaits_map && (directory->has_map || now_ms >= s->login.map_until_ms)) {
             s->login.is_waiting = false;
@@ -156,6 +189,7 @@ static struct directory *create(struct front *front,
     user_init(&directory->unrestricted, &open_default);
     list_init(&directory->attempts_hashing);
     list_init(&directory->attempts_waiting);
+    list_init(&directory->throttled);
     list_init(&directory->changes);
     acl_log_init(&directory->acl_log);
     if (admin_password.size > 0) {
@@ -205,6 +239,10 @@ void directory_free(struct directory *directory)
     initial_admin_free(directory->initial);
     acl_log_clear(&directory->acl_log);
     free_script_rights(directory);
+    for (size_t i = 0; i < directory->user_count; i++) {
+        heap_free(directory->users[i]->usage);
+        heap_free(directory->users[i]);
+    }
     heap_free(directory->users);
     heap_free(directory);
 }
@@ -238,12 +276,7 @@ const struct user *directory_find(const struct directory *directory, struct byte
         const bool is_admin = bytes_equal(name, bytes_of_text(USER_ADMIN));
         return is_admin ? initial_admin_user(directory->initial) : NULL;
     }
-    for (size_t i = 0; i < directory->user_count; i++) {
-        if (bytes_equal(bytes_of_text(directory->users[i].record.name), name)) {
-            return &directory->users[i];
-        }
-    }
-    return NULL;
+    return find_user(directory, name);
 }
 
 uint64_t directory_now_ms(const struct directory *directory)
@@ -285,9 +318,8 @@ void session_script_rights(const struct session *session,
         }
         return;
     }
-    const size_t index = (size_t)(user - directory->users);
-    Q_CHECK(index < directory->user_count);
-    struct script_rights *rights = &directory->script_rights[index];
+    Q_CHECK(user->index < directory->user_count && directory->users[user->index] == user);
+    struct script_rights *rights = &directory->script_rights[user->index];
     script_rights_update(rights, user, node_map(session->front->node->ctx));
     memcpy(out_parts, rights->parts, sizeof rights->parts);
 }

@@ -3,11 +3,11 @@
  * DESIGN
  *
  * Users are stored in the cluster map. The directory is a compiled copy. It is updated once per
- * turn of the loop, and then rechecks every session. So a change applies to open connections, and a
- * request finds its user through a pointer, without a lookup. While the map has no users,
- * front->checks_access is false and nothing is checked. Until the node has a map, it is unknown
- * whether users exist, so requests for keys wait here: the node would otherwise run them unchecked
- * as soon as it found its cluster.
+ * turn of the loop, for the users that have changed, and then rechecks every session. So a change
+ * applies to open connections, and a request finds its user through a pointer, without a lookup.
+ * While the map has no users, front->checks_access is false and nothing is checked. Until the node
+ * has a map, it is unknown whether users exist, so requests for keys wait here: the node would
+ * otherwise run them unchecked as soon as it found its cluster.
  *
  * Permissions are checked where a request arrives, never where it is applied, because replicas with
  * maps of different ages must not diverge (decision 0030).
@@ -45,11 +45,11 @@ struct directory {
     bool has_map; /* The node has a map and, with an initial administrator, the map has users. */
     struct initial_admin *initial; /* Owned; NULL = the node has no --admin-password-file. */
     uint64_t version;              /* The map's users_changed. */
-    /* Owned. The users sorted by name, including `default`, and then their selectors. */
-    struct user *users;
+    /* Owned. The users sorted by name, including `default`. Each is followed by its selectors. */
+    struct user **users;
     size_t user_count;
     struct script_rights *script_rights; /* Owned; one for each user. */
-    struct user unrestricted;            /* Stands for `default` while the map has no such user. */
+    struct user unrestricted;            /* The anonymous user with is_open_to_all. */
     /* The user of sessions that have not logged in; NULL = they must log in. */
     const struct user *anonymous;
     /* Sessions that have not logged in are unrestricted, whatever the map says. */
@@ -65,7 +65,8 @@ struct directory {
     struct wrong_password wrong[WRONG_PASSWORDS_MAX];
     uint64_t wrong_uses;
 
-    struct list changes; /* The changes in progress (user_change.c). */
+    struct list throttled; /* The usages that have waiting sessions (usage.c). */
+    struct list changes;   /* The changes in progress (user_change.c). */
     struct audit_limit audit_limits[AUDIT_EVENT_COUNT];
     struct acl_log acl_log;
 };

@@ -124,6 +124,23 @@ static bool forbid_administration(struct http_session *http, const struct user *
         bytes_of_text("@admin"));
 }
 
+/* Counts the request for its user, within the user's limits. */
+static bool admits_usage(struct http_session *http)
+{
+    struct session *session = http->session;
+    if (!usage_bind(session)) {
+        char text[USAGE_REFUSAL_SIZE];
+        http->close_after = true;
+        http_turn_away(http, 503, "busy", usage_refusal(session, text), bytes_of(NULL, 0));
+        return false;
+    }
+    if (!http->is_counted && usage_admits(&session->meter)) {
+        http->is_counted = true;
+        session->meter.counts[USAGE_REQUESTS]++;
+    }
+    return http->is_counted;
+}
+
 static bool admits(struct http_session *http, enum http_need need)
 {
     struct session *session = http->session;
@@ -131,7 +148,7 @@ static bool admits(struct http_session *http, enum http_need need)
     if (!session->front->checks_access || need == HTTP_NEED_NOTHING) {
         /* The last user may have been deleted while this request was held. */
         login_cancel(session);
-        return true;
+        return need == HTTP_NEED_NOTHING || admits_usage(http);
     }
     if (!session->front->directory->has_map) {
         return admits_without_map(http, need);
@@ -143,6 +160,9 @@ static bool admits(struct http_session *http, enum http_need need)
     const struct user *user = session_user(session);
     if (user == NULL) {
         return refuse_anonymous(http);
+    }
+    if (!admits_usage(http)) {
+        return false;
     }
     if ((need == HTTP_NEED_ADMIN && !user->is_admin) ||
         (need == HTTP_NEED_BACKUP && !user->may_back_up) ||
@@ -229,7 +249,7 @@ bool http_access_admits_body(struct http_session *http)
 bool http_access_admits_dialect(struct http_session *http)
 {
     if (!front_guards_dialects(http->session->front)) {
-        return admits(http, HTTP_NEED_NOTHING);
+        return admits(http, HTTP_NEED_NOTHING) && admits_usage(http);
     }
     return admits(http, HTTP_NEED_KEYS) &&
            (session_has_dialect(http->session, http->dialect->keyspace, !is_reading(http)) ||

@@ -10,7 +10,7 @@
 #include "front/http/routes.h"
 
 /* The first check of every request. Also returns false, without an answer, if the request must wait
- * (login.is_waiting); the session then holds it and serves it again later. */
+ * for its login or its user's maxrate; the session then holds it and serves it again later. */
 bool http_access_admits(struct http_session *http, enum http_need need);
 /* For a request that needs a login which a stranger cannot guess: returns whether it has a user's
  * password. Otherwise refuses it with this error, or waits like http_access_admits. */

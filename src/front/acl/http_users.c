@@ -1,6 +1,5 @@
 #include "front/acl/http_users.h"
 
-#include "base/check.h"
 #include "base/err.h"
 #include "base/os/binary_text.h"
 #include "base/os/heap.h"
@@ -9,9 +8,6 @@
 #include "front/http/admin/cluster.h"
 #include "front/http/answer.h"
 #include "front/http/json_text.h"
-
-/* No encoded user is larger than its struct and the sizes of its three texts. */
-#define RECORD_SIZE_MAX (sizeof(struct cluster_user) + 6)
 
 struct change_task {
     struct http_task base;
@@ -81,6 +77,11 @@ static json_t *make_user(const struct cluster_user *user)
     if (rules_keep_cluster_commands(user)) {
         http_json_set(json, "cluster_commands", json_true());
     }
+    for (enum maximum i = 0; i < MAXIMUM_COUNT; i++) {
+        if (rules_maximum(user, i) > 0) {
+            http_json_set_count(json, rules_maximum_name(i), rules_maximum(user, i));
+        }
+    }
     return json;
 }
 
@@ -142,7 +143,7 @@ void http_users_list(struct http_session *http, const struct http_words *words)
     const struct directory *directory = http->session->front->directory;
     json_t *users = json_array();
     for (size_t i = 0; i < directory->user_count; i++) {
-        http_json_append(users, make_user(&directory->users[i].record));
+        http_json_append(users, make_user(&directory->users[i]->record));
     }
     http_answer_json(http, 200, json_pack("{s:o}", "users", users));
 }
@@ -177,21 +178,14 @@ void http_users_delete(struct http_session *http, const struct http_words *words
     }
 }
 
-static json_t *make_record(const struct cluster_user *user)
-{
-    uint8_t record[RECORD_SIZE_MAX];
-    struct writer w = writer_of(record, sizeof record);
-    cluster_user_write(&w, user);
-    Q_CHECK(!w.failed);
-    return json_pack("{s:s, s:o}", "name", user->name, "record",
-                     json_text_base64(bytes_of(record, writer_size(&w))));
-}
-
 json_t *http_users_records(const struct cluster_map *map)
 {
     json_t *users = json_array();
     for (size_t i = 0; i < map->user_count; i++) {
-        http_json_append(users, make_record(&map->users[i]));
+        http_json_append(users,
+                         json_pack("{s:o, s:o}", "name",
+                                   http_json_of_bytes(cluster_map_user_name(map, i)), "record",
+                                   json_text_base64(cluster_map_user_records(map, i, i + 1))));
     }
     return users;
 }
@@ -212,7 +206,7 @@ static bool read_record(const json_t *json, struct cluster_user *out_user)
 {
     const char *name = json_string_value(json_object_get(json, "name"));
     const char *text = json_string_value(json_object_get(json, "record"));
-    uint8_t record[2 * RECORD_SIZE_MAX];
+    uint8_t record[2 * USER_RECORD_SIZE_MAX];
     size_t size = 0;
     if (name == NULL || text == NULL || json_object_size(json) != 2 ||
         strlen(text) > sizeof record || !base64_decode(bytes_of_text(text), record, &size)) {

@@ -46,21 +46,19 @@ static void on_proposed(struct map_change *proposal)
     }
 }
 
-static const struct cluster_user *find_user(const struct cluster_map *map, const char *name)
+static bool has_user(const struct cluster_map *map, const char *name)
 {
-    for (size_t i = 0; i < map->user_count; i++) {
-        if (strcmp(map->users[i].name, name) == 0) {
-            return &map->users[i];
-        }
-    }
-    return NULL;
+    size_t unused = 0;
+    return cluster_map_find_user(map, name, &unused);
 }
 
 static bool has_able_user(const struct cluster_map *map)
 {
     for (size_t i = 0; i < map->user_count; i++) {
+        struct cluster_user record;
         struct user user;
-        user_init(&user, &map->users[i]);
+        cluster_map_user(map, i, &record);
+        user_init(&user, &record);
         if (user_can_change_users(&user, true)) {
             return true;
         }
@@ -75,13 +73,19 @@ static bool is_admin_next(const struct cluster_map *map, const struct cluster_us
     if (stored_default != NULL) {
         return !user_is_anybody(stored_default);
     }
-    return map->user_count > 0 && (!has_able_user(map) || find_user(map, USER_ADMIN) == NULL);
+    return map->user_count > 0 && (!has_able_user(map) || !has_user(map, USER_ADMIN));
 }
 
 static void propose(struct initial_admin *initial, const struct cluster_map *map)
 {
     const struct password_hasher *hasher = &initial->directory->hasher;
-    const struct cluster_user *stored_default = find_user(map, USER_DEFAULT);
+    struct cluster_user record;
+    const struct cluster_user *stored_default = NULL;
+    size_t index = 0;
+    if (cluster_map_find_user(map, USER_DEFAULT, &index)) {
+        cluster_map_user(map, index, &record);
+        stored_default = &record;
+    }
     struct cluster_command command = {.kind = CLUSTER_COMMAND_SET_USER,
                                       .made_for = map->users_changed,
                                       .user = initial->admin.record};
@@ -126,7 +130,7 @@ void initial_admin_free(struct initial_admin *initial)
 
 bool initial_admin_is_needed(const struct cluster_map *map)
 {
-    return map == NULL || find_user(map, USER_DEFAULT) == NULL || !has_able_user(map);
+    return map == NULL || !has_user(map, USER_DEFAULT) || !has_able_user(map);
 }
 
 void initial_admin_turn(struct initial_admin *initial, const struct cluster_map *map)

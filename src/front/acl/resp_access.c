@@ -46,6 +46,18 @@ static bool must_log_in(const struct session *session)
            (front->checks_access && front->directory->has_map && session_user(session) == NULL);
 }
 
+/* Returns false after printing an error, if the connection is one too many. It then closes. */
+static bool bind_to_user(struct call *call)
+{
+    if (usage_bind(call->resp->session)) {
+        return true;
+    }
+    char text[USAGE_REFUSAL_SIZE];
+    resp_print_error_format(call->out, "ERR", "%s", usage_refusal(call->resp->session, text));
+    reply_queue_close(call->resp);
+    return false;
+}
+
 static bool log_in(struct call *call, struct bytes name)
 {
     struct session *session = call->resp->session;
@@ -73,7 +85,7 @@ static bool log_in(struct call *call, struct bytes name)
                                 "invalid username-password pair or user is disabled.");
         return false;
     }
-    return true;
+    return bind_to_user(call);
 }
 
 /* ---- verdicts ---- */
@@ -164,12 +176,29 @@ static enum access_verdict check_access(struct call *call)
     return is_granted ? ACCESS_GRANTED : refuse_call(call);
 }
 
+/* A connection that does not log in counts for `default` from its first command that needs a user,
+ * so the limits of `default` keep nobody from logging in. */
+Q_NOINLINE static enum access_verdict check_unbound(struct call *call)
+{
+    struct session *session = call->resp->session;
+    const bool needs_user = call->command == NULL || (call->command->flags & COMMAND_NO_AUTH) == 0;
+    if (needs_user && !bind_to_user(call)) {
+        return ACCESS_REFUSED;
+    }
+    return usage_admits(&session->meter) ? ACCESS_GRANTED : ACCESS_HELD;
+}
+
 enum access_verdict resp_access_check(struct call *call)
 {
+    const struct session *session = call->resp->session;
     struct buf *out = call->out;
     call->out = &call->resp->scratch;
     buf_clear(call->out);
-    const enum access_verdict verdict = check_access(call);
+    enum access_verdict verdict =
+        session->meter.usage == NULL ? check_unbound(call) : ACCESS_GRANTED;
+    if (verdict == ACCESS_GRANTED && session->front->checks_access) {
+        verdict = check_access(call);
+    }
     call->out = out;
     return verdict;
 }

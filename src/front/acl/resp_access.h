@@ -16,6 +16,7 @@ enum access_verdict {
     ACCESS_REFUSED /* The error is in resp->scratch. */
 };
 
+/* Also call it while the session is not bound to a user (usage.h). */
 enum access_verdict resp_access_check(struct call *call);
 /* False after printing an error to call->out. */
 bool resp_access_has_keys(struct call *call);

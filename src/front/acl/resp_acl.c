@@ -77,6 +77,11 @@ static void print_rules(struct buf *out, const struct cluster_user *user)
     if (user->level != 0) {
         buf_append_format(&text, " level=%s", cluster_level_text(user->level));
     }
+    for (enum maximum i = 0; i < MAXIMUM_COUNT; i++) {
+        if (rules_maximum(user, i) > 0) {
+            buf_append_format(&text, " %s=%u", rules_maximum_name(i), rules_maximum(user, i));
+        }
+    }
     print_buf(out, &text);
 }
 
@@ -94,7 +99,7 @@ static void print_each(struct call *call,
     }
     resp_print_array(call->out, directory->user_count);
     for (size_t i = 0; i < directory->user_count; i++) {
-        print(call->out, &directory->users[i].record);
+        print(call->out, &directory->users[i]->record);
     }
 }
 
@@ -143,7 +148,8 @@ static void print_permissions(struct buf *out, const struct cluster_user *user)
 static void print_fields(struct buf *out, int protocol, const struct cluster_user *user)
 {
     resp_print_map(out, protocol,
-                   (user->level != 0 ? 7U : 6U) + (rules_limit_keyspaces(user) ? 1U : 0U));
+                   (user->level != 0 ? 7U : 6U) + (rules_limit_keyspaces(user) ? 1U : 0U) +
+                       (rules_have_maximum(user) ? (size_t)MAXIMUM_COUNT : 0U));
     resp_print_text(out, "flags");
     resp_print_set(out, protocol,
                    (user->takes_any_password ? 2U : 1U) +
@@ -177,6 +183,10 @@ static void print_fields(struct buf *out, int protocol, const struct cluster_use
     if (rules_limit_keyspaces(user)) {
         resp_print_text(out, "keyspaces");
         print_keyspaces(out, user);
+    }
+    for (enum maximum i = 0; i < MAXIMUM_COUNT && rules_have_maximum(user); i++) {
+        resp_print_text(out, rules_maximum_name(i));
+        resp_print_integer(out, rules_maximum(user, i));
     }
 }
 

@@ -17,6 +17,13 @@ static const char too_long[] =
     "The rules of a user may have 8191 bytes for keys, channels, keyspaces and selectors and as "
     "many for commands; use wider patterns, or categories";
 
+static const struct {
+    const char *name;
+    const char *prefix;
+    char sign;
+} MAXIMUMS[MAXIMUM_COUNT] = {[MAXIMUM_CONNECTIONS] = {"maxconnections", "maxconnections=", ':'},
+                             [MAXIMUM_RATE] = {"maxrate", "maxrate=", '/'}};
+
 /* ---- texts of rules ---- */
 
 static const char *append(char text[USER_RULES_SIZE], struct bytes rule)
@@ -231,6 +238,18 @@ static const char *apply_level(struct cluster_user *user, struct bytes name)
                : "Unknown level; possible are those of CLIENT LEVEL";
 }
 
+static const char *apply_maximum(struct cluster_user *user, char sign, struct bytes text)
+{
+    int64_t number = 0;
+    if (!bytes_to_int64(text, &number) || number < 0 || number > USER_MAXIMUM_MAX) {
+        return "Give a number up to 10000000, or 0 for no limit";
+    }
+    char word[24];
+    (void)snprintf(word, sizeof word, "%c%d", sign, (int)number);
+    remove_patterns(user, sign);
+    return number > 0 ? append(user->keys, bytes_of_text(word)) : NULL;
+}
+
 /* The rules that a selector can have, too. */
 static const char *apply_permission(struct cluster_user *user, struct bytes rule)
 {
@@ -300,6 +319,11 @@ static const char *apply_selector(struct cluster_user *user, struct bytes rule)
 
 static const char *apply_word(struct cluster_user *user, struct bytes rule)
 {
+    for (size_t i = 0; i < MAXIMUM_COUNT; i++) {
+        if (has_prefix(rule, MAXIMUMS[i].prefix)) {
+            return apply_maximum(user, MAXIMUMS[i].sign, after_prefix(rule, MAXIMUMS[i].prefix));
+        }
+    }
     if (bytes_equal_word(rule, "ON") || bytes_equal_word(rule, "OFF")) {
         user->is_enabled = bytes_equal_word(rule, "ON");
     } else if (bytes_equal_word(rule, "NOPASS") || bytes_equal_word(rule, "RESETPASS")) {
@@ -421,6 +445,26 @@ bool rules_limit_keyspaces(const struct cluster_user *user)
 bool rules_keep_cluster_commands(const struct cluster_user *user)
 {
     return rules_have(user->keys, bytes_of_text("!"));
+}
+
+const char *rules_maximum_name(enum maximum which)
+{
+    return MAXIMUMS[which].name;
+}
+
+uint32_t rules_maximum(const struct cluster_user *user, enum maximum which)
+{
+    const char *rest = user->keys;
+    struct bytes text;
+    int64_t number = 0;
+    const bool is_set = rules_take_pattern(&rest, MAXIMUMS[which].sign, &text) &&
+                        bytes_to_int64(text, &number) && number > 0 && number <= USER_MAXIMUM_MAX;
+    return is_set ? (uint32_t)number : 0;
+}
+
+bool rules_have_maximum(const struct cluster_user *user)
+{
+    return rules_maximum(user, MAXIMUM_CONNECTIONS) > 0 || rules_maximum(user, MAXIMUM_RATE) > 0;
 }
 
 bool rules_take_selector(const struct cluster_user *user,

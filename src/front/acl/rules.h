@@ -33,6 +33,14 @@ bool rules_limit_channels(const struct cluster_user *user);
 bool rules_limit_keyspaces(const struct cluster_user *user);
 /* The user has the rule `clustercommands`, which is stored as "!". */
 bool rules_keep_cluster_commands(const struct cluster_user *user);
+/* The limits of a user on each node (usage.h). They are stored as ":N" and "/N". */
+enum maximum { MAXIMUM_CONNECTIONS, MAXIMUM_RATE, MAXIMUM_COUNT };
+#define USER_MAXIMUM_MAX 10000000
+/* "maxconnections" or "maxrate". */
+const char *rules_maximum_name(enum maximum which);
+/* 0 = no limit. */
+uint32_t rules_maximum(const struct cluster_user *user, enum maximum which);
+bool rules_have_maximum(const struct cluster_user *user);
 /* Takes the next selector off `text`, which begins as user->keys. The result is the user with the
  * selector's commands, keys and channels in place of its own. */
 bool rules_take_selector(const struct cluster_user *user,

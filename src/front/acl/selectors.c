@@ -14,17 +14,15 @@ size_t selectors_count(const struct cluster_user *record)
     return count;
 }
 
-size_t selectors_init(struct user *user, struct user *room)
+void selectors_init(struct user *user, struct user *room)
 {
-    size_t count = 0;
     const char *rest = user->record.keys;
     struct cluster_user record;
-    for (struct user *last = user; rules_take_selector(&user->record, &rest, &record); count++) {
-        user_init(&room[count], &record);
-        last->selector = &room[count];
-        last = &room[count];
+    for (struct user *last = user; rules_take_selector(&user->record, &rest, &record);) {
+        user_init(room, &record);
+        last->selector = room;
+        last = room++;
     }
-    return count;
 }
 
 static struct bytes rules_of(const struct user *set)

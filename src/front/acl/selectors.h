@@ -13,8 +13,8 @@
 #define SELECTORS_MAX 64
 
 size_t selectors_count(const struct cluster_user *record);
-/* Compiles the user's selectors into `room`, and links them. Returns their count. */
-size_t selectors_init(struct user *user, struct user *room);
+/* Compiles the user's selectors into `room`, and links them. */
+void selectors_init(struct user *user, struct user *room);
 
 /* These return true if the user or one of its selectors allows the access. `command` is a name such
  * as "get"; NULL = any. */

@@ -21,6 +21,9 @@ struct user {
     /* The user's next selector, an additional set of permissions (selectors.h). Borrowed; NULL =
      * none. The functions in this file check one set only. */
     const struct user *selector;
+    /* The directory sets these for its users, but not for their selectors. */
+    struct usage *usage; /* Owned by the directory; NULL for the initial administrator. */
+    size_t index;        /* In directory->users. */
 };
 
 void user_init(struct user *user, const struct cluster_user *record);

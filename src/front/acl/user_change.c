@@ -133,17 +133,18 @@ static void on_proposed(struct map_change *proposal)
 }
 
 /* Returns whether the change would leave no user who can change users. That would be permanent,
- * since users survive restarts. */
+ * since users survive restarts. A user with limits does not count: its clients can use them up. */
 static bool locks_out(const struct directory *directory, const struct cluster_user *record)
 {
     struct user changed;
     user_init(&changed, record);
     const bool is_closed = directory->initial != NULL;
-    bool is_any_left = user_can_change_users(&changed, is_closed);
-    for (size_t i = 0; i < directory->user_count; i++) {
-        const struct user *other = &directory->users[i];
-        is_any_left |= strcmp(other->record.name, record->name) != 0 &&
-                       user_can_change_users(other, is_closed);
+    bool is_any_left = user_can_change_users(&changed, is_closed) && !rules_have_maximum(record);
+    for (size_t i = 0; i < directory->user_count && !is_any_left; i++) {
+        const struct user *other = directory->users[i];
+        is_any_left = strcmp(other->record.name, record->name) != 0 &&
+                      user_can_change_users(other, is_closed) &&
+                      !rules_have_maximum(&other->record);
     }
     return !is_any_left;
 }
@@ -151,10 +152,16 @@ static bool locks_out(const struct directory *directory, const struct cluster_us
 static void propose(struct user_change *change, const struct cluster_user *record)
 {
     struct node *node = change->directory->front->node;
+    if (rules_have_maximum(record) && !node_has_version(node->ctx, CLUSTER_VERSION_8)) {
+        end_change(change, Q_EINVAL,
+                   "maxconnections and maxrate need cluster version 8: run `quorate upgrade "
+                   "finalize`");
+        return;
+    }
     if (locks_out(change->directory, record)) {
-        end_change(
-            change, Q_EINVAL,
-            "nobody would be left who can log in and run ACL SETUSER: make such a user first");
+        end_change(change, Q_EINVAL,
+                   "nobody would be left who can log in and run ACL SETUSER: make such a user "
+                   "first, without maxconnections and maxrate");
         return;
     }
     if (!node_sees_majority(node->control)) {

@@ -191,6 +191,7 @@ static const struct http_route routes[] = {
     {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/split-brain/keep", http_split_brain_keep,
      NO_KEYS | BODY},
     {HTTP_METHOD_GET, HTTP_NEED_INFO, "/v1/cluster/top-keys", http_inspect_top_keys, PAGE},
+    {HTTP_METHOD_GET, HTTP_NEED_INFO, "/v1/cluster/top-users", http_inspect_top_users, PAGE},
     {HTTP_METHOD_GET, HTTP_NEED_INFO, "/v1/cluster/upgrade", http_cluster_upgrade, PAGE},
     {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/upgrade/finalize", http_cluster_finalize,
      NO_KEYS | BODY},

@@ -128,6 +128,7 @@ void http_timer_stop(const struct http_session *http,
                                   .level = ask->request.level,
                                   .keyspace = ask->request.keyspace};
     const uint64_t took_us = http_note_time(http, &asked, timer->began_us);
+    http->session->meter.counts[USAGE_TIME_US] += took_us;
     if (slow_log_takes(&http->session->front->slow_log, took_us)) {
         slow_entry_add(http->session, &timer->what, ask, took_us, "");
     }
@@ -207,9 +208,15 @@ bool http_awaits_turn(struct http_session *http)
     return http->awaits_turn;
 }
 
+/* Whether the request waits for its login, or for its user's maxrate. */
+static bool awaits_user(const struct http_session *http)
+{
+    return http->session->login.is_waiting || http->session->meter.is_waiting;
+}
+
 static bool must_hold(const struct http_session *http)
 {
-    return http->session->login.is_waiting || http->awaits_swap || http->awaits_turn;
+    return awaits_user(http) || http->awaits_swap || http->awaits_turn;
 }
 
 static void serve(struct http_session *http)
@@ -242,7 +249,7 @@ void http_session_process(struct http_session *http)
     if (http->task != NULL && http->task->advance != NULL) {
         http->task->advance(http->task);
     }
-    if (http->held.data != NULL && !http->session->login.is_waiting) {
+    if (http->held.data != NULL && !awaits_user(http)) {
         serve_held(http);
     }
     while (has_room(http) && buf_size(input) > 0) {
@@ -266,6 +273,7 @@ void http_session_process(struct http_session *http)
         if (http->request.expects_continue) {
             buf_append_text(&http->output, advance);
         }
+        http->is_counted = false;
         http->is_head = http->request.method == HTTP_METHOD_HEAD;
         http->is_event_source =
             http->dialect == &http_native && http_changes_is_event_source(&http->request);

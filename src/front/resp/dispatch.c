@@ -566,8 +566,9 @@ static void note_command(const struct call *call)
 static enum access_verdict admit(struct call *call)
 {
     const struct session *session = call->resp->session;
-    const enum access_verdict access =
-        session->front->checks_access ? resp_access_check(call) : ACCESS_GRANTED;
+    const enum access_verdict access = session->front->checks_access || session->meter.usage == NULL
+                                           ? resp_access_check(call)
+                                           : ACCESS_GRANTED;
     if (access != ACCESS_GRANTED || call->command == NULL) {
         return access;
     }
@@ -664,6 +665,7 @@ static bool dispatch_repeated(struct dispatch_batch *batch)
     if (!has_its_turn(call, RUN_READS)) {
         return false;
     }
+    call->resp->session->meter.counts[USAGE_REQUESTS]++;
     begin_command(call);
     monitors_show(call);
     submit_call(call, RUN_READS, batch, NULL);
@@ -710,6 +712,7 @@ static bool dispatch_new(struct resp_session *resp, struct dispatch_batch *batch
     if (by_node && access == ACCESS_GRANTED && !has_its_turn(call, run)) {
         return false;
     }
+    resp->session->meter.counts[USAGE_REQUESTS]++;
     begin_command(call);
     if (access == ACCESS_GRANTED && way != WAY_ERROR) {
         monitors_show(call);
@@ -740,7 +743,8 @@ static bool dispatch_new(struct resp_session *resp, struct dispatch_batch *batch
 
 bool dispatch_command(struct resp_session *resp, struct dispatch_batch *batch)
 {
-    return repeats_read(resp, batch) ? dispatch_repeated(batch) : dispatch_new(resp, batch);
+    return usage_admits(&resp->session->meter) &&
+           (repeats_read(resp, batch) ? dispatch_repeated(batch) : dispatch_new(resp, batch));
 }
 
 void dispatch_end_input(struct resp_session *resp)

@@ -177,6 +177,7 @@ void resp_count_printed(const struct resp_session *resp,
     } else {
         const uint64_t took_us = began_us > 0 ? metrics_begin(metrics) - began_us : 0;
         command_stats_add(&metrics->commands, command, took_us, error);
+        resp->session->meter.counts[USAGE_TIME_US] += took_us;
     }
 }
 
@@ -207,6 +208,7 @@ void resp_count_answered(const struct slot *slot, struct bytes reply)
     }
     const uint64_t took_us =
         metrics_answered(metrics, slot->node_request.request.op, slot->level, slot->began_us);
+    session->meter.counts[USAGE_TIME_US] += took_us;
     slow_command_answered(slot, took_us);
     metrics_check(metrics, reply);
     if (metrics != NULL) {

@@ -61,6 +61,9 @@ void resp_session_reset(struct resp_session *resp)
     resp->max_idle_ms = 0;
     resp->trailing = TRAILING_AS_LISTENER;
     resp->session->login.user = NULL;
+    if (!resp->session->meter.is_inner) {
+        usage_unbind(resp->session);
+    }
     pipeline_resume(&resp->session->pipeline, ON_ERROR_CONTINUE);
     resp->session->pipeline.orders_by_shard =
         resp->session->listener->mode == LISTENER_REDIS_CLUSTER;

@@ -119,6 +119,8 @@ void session_free(struct session *session)
         return;
     }
     login_cancel(session);
+    usage_unbind(session);
+    session->front->reserved_count -= session->meter.is_reserved ? 1 : 0;
     resp_session_free(session->resp);
     http_session_free(session->http);
     ring_session_free(session->ring);
@@ -192,6 +194,7 @@ void session_input_added(struct session *session, size_t size)
 {
     Q_CHECK(!session->is_reading);
     buf_added(&session->input, size);
+    session->meter.counts[USAGE_INPUT_BYTES] += size;
     session->heard_at_ms = session->front->env->monotonic_ms(session->front->env->context);
     session->is_reading = true;
     process(session);
@@ -201,6 +204,11 @@ void session_input_added(struct session *session, size_t size)
 size_t session_input_size(const struct session *session)
 {
     return buf_size(&session->input);
+}
+
+void session_output_sent(struct session *session, size_t size)
+{
+    session->meter.counts[USAGE_OUTPUT_BYTES] += size;
 }
 
 size_t session_memory(const struct session *session)
@@ -277,7 +285,7 @@ bool session_wants_close(const struct session *session)
 
 bool session_is_busy(const struct session *session)
 {
-    if (session->login.is_waiting) {
+    if (session->login.is_waiting || session->meter.is_waiting) {
         return true;
     }
     switch (session->kind) {
@@ -337,11 +345,23 @@ void session_set_overflow(struct session *session)
     session->http->is_overflow = true;
 }
 
+void session_set_reserved(struct session *session)
+{
+    Q_CHECK(session->kind == SESSION_RESP && !session->meter.is_reserved);
+    session->meter.is_reserved = true;
+    session->front->reserved_count++;
+}
+
 bool session_is_anonymous(const struct session *session)
 {
     const struct front *front = session->front;
     return front->checks_access && front->directory->initial != NULL &&
            session->kind != SESSION_RING && session_user(session) == NULL;
+}
+
+bool session_is_reserved(const struct session *session)
+{
+    return session->meter.is_reserved;
 }
 
 bool session_is_polling(const struct session *session)
@@ -369,6 +389,12 @@ bool session_take_token(const struct session *session, struct bytes text, struct
     const uint64_t former = node_former_cluster(session->front->node->control);
     return causal_take(session_cluster(session), text, token) ||
            (former != 0 && causal_take(former, text, token));
+}
+
+struct session *session_next(const struct front *front, const struct session *session)
+{
+    struct list *link = session != NULL ? session->link.next : front->sessions.next;
+    return link != NULL && link != &front->sessions ? LIST_ITEM(link, struct session, link) : NULL;
 }
 
 void session_wake(struct session *session)

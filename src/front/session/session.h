@@ -140,6 +140,10 @@ struct front {
      * refused. */
     size_t overflow_requests;
     uint64_t overflow_refused;
+    /* Connections beyond clients_max (front/acl/usage.h): those open, and the total refused. */
+    size_t reserved_count;
+    uint64_t reserved_refused;
+    uint64_t usage_due_ms;   /* When a session that waits for maxrate may go on; 0 = none waits. */
     struct metrics *metrics; /* Borrowed; NULL = nothing is timed. */
     struct fair_share share; /* Limits the work in flight in the node. */
     size_t queued_bytes;     /* Watched keys and queued commands of all open transactions. */
@@ -231,6 +235,8 @@ void session_input_added(struct session *session, size_t size);
 void session_refuse_input(struct session *session, struct bytes error);
 /* The bytes to write to the client. The owner trims what it has written, and never appends. */
 struct buf *session_output(struct session *session);
+/* Counts bytes that the owner has taken from the output. */
+void session_output_sent(struct session *session, size_t size);
 /* The memory used by the session's input and replies, excluding requests that wait in the node. */
 size_t session_memory(const struct session *session);
 /* Whether too much is in flight. If so, stop reading until output has been written or replies
@@ -255,10 +261,13 @@ void session_note_gone(struct session *session);
 void session_finish(struct session *session);
 /* Marks an HTTP session that was accepted above the connection limit (front/http/overflow.h). */
 void session_set_overflow(struct session *session);
+/* Marks a RESP session that was accepted above the connection limit, for an administrator. */
+void session_set_reserved(struct session *session);
 /* Whether the session must log in and has not done so, on a node with an initial administrator.
  * Such sessions get stricter limits. On other nodes this is always false, so that their
  * clients may connect long before they log in. */
 bool session_is_anonymous(const struct session *session);
+bool session_is_reserved(const struct session *session);
 /* Whether the session waits in a long poll. */
 bool session_is_polling(const struct session *session);
 /* Whether commands have been read whose replies are not in the output yet. */

@@ -3,6 +3,7 @@
 #define Q_FRONT_SESSION_SESSION_PRIVATE_H
 
 #include "front/acl/login.h"
+#include "front/acl/usage.h"
 #include "front/session/session.h"
 #include "node/context/causal.h"
 
@@ -37,6 +38,7 @@ struct session {
     const struct buf *output; /* Owned and written by the protocol: see reply_queue.h for RESP. */
     /* Owned. */
     struct login login;
+    struct usage_meter meter;
     struct pipeline pipeline;
     struct buf input;
     struct resp_session *resp; /* Only the pointer that matches `kind` is set. */
@@ -44,6 +46,8 @@ struct session {
     struct ring_session *ring;
 };
 
+/* Returns the session after `session`, or the first if that is NULL; NULL at the end. */
+struct session *session_next(const struct front *front, const struct session *session);
 /* Tells the owner that output has appeared or that held input can continue. Does nothing inside
  * session_input_added. */
 void session_wake(struct session *session);

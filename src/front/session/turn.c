@@ -15,9 +15,12 @@
 #include "front/stats/metrics.h"
 #include "front/tracking/tracking.h"
 
-static void sample_rates(const struct front *front, uint64_t now_ms)
+static void sample_rates(struct front *front, uint64_t now_ms)
 {
     struct metrics *metrics = front->metrics;
+    if (front->directory != NULL) {
+        usage_sample(front, now_ms, now_ms - metrics->commands.rate.sampled_at_ms);
+    }
     command_rate_sample(&metrics->commands.rate, front->commands_processed, now_ms);
     if (metrics->client_traffic != NULL) {
         const struct client_traffic traffic = metrics->client_traffic(metrics->context);
@@ -41,6 +44,9 @@ void front_turn(struct front *front)
     inbox_turn(front, now_ms);
     failover_turn(front, now_ms);
     pause_turn(front, now_ms);
+    if (front->usage_due_ms != 0 && now_ms >= front->usage_due_ms) {
+        usage_turn(front, now_ms);
+    }
     resp_functions_turn(front, now_ms);
     script_caches_turn(front, now_ms);
     tracking_turn(front, now_ms);
@@ -69,6 +75,7 @@ uint64_t front_deadline(const struct front *front)
     at_ms = inbox_ms < at_ms ? inbox_ms : at_ms;
     const uint64_t drops_ms = drops_deadline(front);
     at_ms = drops_ms < at_ms ? drops_ms : at_ms;
+    at_ms = front->usage_due_ms != 0 && front->usage_due_ms < at_ms ? front->usage_due_ms : at_ms;
     at_ms = audience_has_work(front) ? 0 : at_ms;
     return tracking_ms < at_ms ? tracking_ms : at_ms;
 }

@@ -8,6 +8,7 @@
 #include "front/stats/hit_report.h"
 #include "front/stats/lagging_replicas.h"
 #include "front/stats/metrics_time.h"
+#include "front/stats/user_report.h"
 #include "front/stats/zone_report.h"
 #include "node/control/backup/backup_snapshot.h"
 #include "node/control/health/availability.h"
@@ -492,6 +493,7 @@ void metrics_print(struct buf *out, const struct front *front)
                    "1 while a maxmemory below 32 MiB makes the node refuse writes.",
                    memory_limit_is_reached_now(front));
     zone_report_print_metrics(out, front->node);
+    user_report_print_metrics(out, front);
     print_shard_requests(out, front);
     print_copies(out, front);
     if (front->metrics != NULL) {

@@ -125,7 +125,8 @@ bool admission_admit(struct connection *connection)
     struct listener *listener = connection->listener;
     const struct connection_limits *limits = &listener->options.limits;
     if (limits->overflow_max == 0) {
-        return listener->stats.open <= limits->connections_max || evict_candidate(listener);
+        return listener->stats.open <= limits->connections_max || evict_candidate(listener) ||
+               listener->stats.open <= limits->connections_max + limits->reserved_max;
     }
     if (listener->regular.count >= limits->connections_max && evict_regular(listener)) {
         listener->stats.evicted++;

@@ -44,6 +44,8 @@ struct connection_owner {
     void (*added)(void *session, size_t size);
     /* Returns the bytes to write, which the connection trims. NULL if this owner never writes. */
     struct buf *(*output)(void *session);
+    /* Reports how many bytes were trimmed from the output. May be NULL. */
+    void (*sent)(void *session, size_t size);
     /* Whether the output should wait for more, which will wake the connection. NULL = never. */
     bool (*is_output_early)(void *session);
     /* Returns true to pause reading. */

@@ -123,7 +123,7 @@ static bool write_output(struct connection *connection, struct buf *output)
 
 /* Like write_output, but through TLS if the connection uses it. Output that the socket does not
  * accept yet stays plaintext, so a slow reader costs no second copy. */
-bool connection_send_output(struct connection *connection, struct buf *output)
+static bool send_output(struct connection *connection, struct buf *output)
 {
     struct tls_channel *tls = connection->tls;
     connection->sender.has_replied |= buf_size(output) > 0;
@@ -150,6 +150,17 @@ bool connection_send_output(struct connection *connection, struct buf *output)
         buf_deinit(output);
     }
     return true;
+}
+
+bool connection_send_output(struct connection *connection, struct buf *output)
+{
+    const struct connection_owner *owner = &connection->listener->options.owner;
+    const size_t before = buf_size(output);
+    const bool is_whole = send_output(connection, output);
+    if (owner->sent != NULL) {
+        owner->sent(connection->session, before - buf_size(output));
+    }
+    return is_whole;
 }
 
 void connection_write_now(struct connection *connection)

@@ -13,6 +13,7 @@
 
 struct connection_limits {
     size_t connections_max; /* Further clients are sent `refusal` and closed. */
+    size_t reserved_max;    /* But the owner may accept this many more. Not with overflow_max. */
     size_t read_size;       /* The size of one read; enough for a whole pipeline. */
     size_t output_stop;     /* Reading stops above this much unwritten output. */
     size_t output_max;      /* The client is closed above this much unwritten output. */

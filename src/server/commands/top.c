@@ -6,8 +6,9 @@
 static const struct option_spec specs[] = {
     HTTP_CLUSTER_OPTIONS,
     {"view", OPTION_CHOICE, false, "nodes",
-     "keys: the busiest, most contended and largest, and keyspace sizes; slow: the slow log", 0, 0,
-     "nodes|keys|slow"},
+     "keys: the busiest, most contended and largest, and keyspace sizes; slow: the slow log; "
+     "users: the load of each user",
+     0, 0, "nodes|keys|slow|users"},
     {"once", OPTION_SWITCH, false, "false", "print one interval, and exit", 0, 0, NULL},
     {"every-ms", OPTION_NUMBER, false, "1000", "interval between updates", 100, 60000, NULL},
     {"output", OPTION_CHOICE, false, "table", "output format, also -o; json and plain imply --once",
@@ -29,6 +30,9 @@ static enum top_view view_named(const char *name)
 {
     if (strcmp(name, "nodes") == 0) {
         return TOP_VIEW_NODES;
+    }
+    if (strcmp(name, "users") == 0) {
+        return TOP_VIEW_USERS;
     }
     return strcmp(name, "keys") == 0 ? TOP_VIEW_KEYS : TOP_VIEW_SLOW;
 }

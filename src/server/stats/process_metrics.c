@@ -32,7 +32,8 @@ static double open_files(void)
 /* Prints the counts of client connections that this node has refused or closed. */
 static void print_closed(struct server *server, struct buf *out)
 {
-    struct listener_stats all = {.refused = server->front.overflow_refused};
+    struct listener_stats all = {.refused = server->front.overflow_refused +
+                                            server->front.reserved_refused};
     const char *name = NULL;
     size_t place = 0;
     for (struct client_listener *listener = server_listener_at(server, place, &name);
@@ -54,6 +55,9 @@ static void print_closed(struct server *server, struct buf *out)
                       "quorate_clients_closed_total{reason=\"silent\"} %" PRIu64 "\n"
                       "quorate_clients_closed_total{reason=\"evicted\"} %" PRIu64 "\n",
                       all.refused, all.slow_closed, all.silent_closed, all.evicted);
+    metrics_number(out, "quorate_clients_available", "gauge",
+                   "How many more Redis clients clients-max allows; 0: new ones are refused.",
+                   (double)server_clients_available(server));
 }
 
 static void print_table(const struct server *server, struct buf *out)

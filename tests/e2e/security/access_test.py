@@ -236,7 +236,7 @@ OPEN_ROUTES = {"/livez", "/readyz", "/health", "/healthz", "/version", "/openapi
                "/console/{file}", "/readyz/{keyspace}"}
 INFO_ROUTES = {"/status", "/metrics", "/v1/cluster", "/v1/cluster/events", "/v1/cluster/upgrade",
                "/v1/cluster/doctor", "/v1/cluster/history", "/v1/cluster/lag",
-               "/v1/cluster/shards/{shard}", "/v1/cluster/top-keys",
+               "/v1/cluster/shards/{shard}", "/v1/cluster/top-keys", "/v1/cluster/top-users",
                "/v1/cluster/shards/{shard}/trace", "/v1/cluster/profile/locate",
                "/v1/cluster/nodes/{node}/may-stop", "/v1/cluster/archives"}
 KEYSPACE_INFO_ROUTES = {"/v1/cluster/keyspaces/{name}/placement",

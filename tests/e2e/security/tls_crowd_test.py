@@ -195,11 +195,11 @@ def anonymous_crowd():
     authority = Authority()
     settings = context(authority.ca)
 
-    def log_in():
+    def log_in(user="app"):
         with contextlib.suppress(OSError, EOFError):
             client = TlsResp(node.resp(1), settings)
             client.socket.settimeout(120)
-            return client if client.command("AUTH", "admin", PASSWORD) == "OK" else None
+            return client if client.command("AUTH", user, PASSWORD) == "OK" else None
 
     def log_in_beside(crowd):
         for number, client in enumerate(crowd):
@@ -210,7 +210,8 @@ def anonymous_crowd():
 
     with TlsServe(1, settings, [*with_password(authority), "--clients-max", 9]) as node:
         node.start_all()
-        inside = [wait_until(log_in, 60, "the first login")]
+        inside = [wait_until(lambda: log_in("admin"), 60, "the first login")]
+        inside[0].ok("ACL", "SETUSER", "app", "on", "nopass", "+ping")  # It has no reserved place.
         crowd = [TlsResp(node.resp(1), settings) for _ in range(8)]
         for _ in crowd:
             inside.append(wait_until(lambda: log_in_beside(crowd), 60, "a newcomer logs in"))

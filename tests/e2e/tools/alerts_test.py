@@ -213,6 +213,7 @@ def findings():
     for alert, name, good, bad in (
             ("TransferStalled", "transfer_stalled_seconds", 5, 11),
             ("ClusterListIgnored", "cluster_list_ignored", 0, 1),
+            ("UserRefused", "user_refusing", 0, 1),
             ("KeysDiffer", "copy_differing", 0, 1),
             ("TimeWrong", "cluster_time_confirmed", 1, 0),
             ("TimeWrong", "leaderless_time_ahead_seconds", 1, -3),

@@ -1,5 +1,5 @@
-// The busiest, most contended and largest keys of all nodes, and the keyspaces' sizes, hit ratios
-// and quotas.
+// The busiest, most contended and largest keys of all nodes, the load of each user, and the
+// keyspaces' sizes, hit ratios and quotas.
 
 import { fromPercent } from "../../api/bytes";
 import type { RankedKey, TopKeys } from "../../api/types";
@@ -9,6 +9,7 @@ import { count, numbers, size } from "../../ui/format";
 import { Card, Data, Empty, Notice, Table, usePages } from "../../ui/widgets";
 import type { ViewProps } from "../view";
 import { Eviction } from "./eviction";
+import { Users } from "./users";
 
 const UNITS = { requests_per_second: "Requests per second", conflicts: "Conflicts", bytes: "Size" };
 type Unit = keyof typeof UNITS;
@@ -117,6 +118,7 @@ export function Usage(props: ViewProps) {
         />
         <Ranking title="Keyspaces" aside="Stored in one replica" rows={sizes} unit="bytes" />
       </div>
+      <Users {...props} />
       <HitRatios {...props} />
       <Eviction {...props} />
     </>

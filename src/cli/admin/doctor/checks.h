@@ -27,6 +27,9 @@ void doctor_time_check(struct doctor *doctor, int64_t node, const char *page);
 /* Adds the finding, if any, that follows from the text of the node's /metrics. */
 void doctor_links_check(struct doctor *doctor, int64_t node, const char *metrics);
 
+/* Reports the clients that the node refuses, according to the text of its /metrics. */
+void doctor_clients_check(struct doctor *doctor, int64_t node, const char *page);
+
 /* Checks what one node knows. `page` is the text of its /metrics. */
 void doctor_quota_check_node(struct doctor *doctor, int64_t node, const char *page);
 /* Searches each keyspace that has an allkeys- policy for a stream with a consumer group, for at

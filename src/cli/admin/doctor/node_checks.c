@@ -359,6 +359,7 @@ static void check_page(struct doctor *doctor,
         check_clock(doctor, number, page);
     }
     doctor_time_check(doctor, number, text_on(page));
+    doctor_clients_check(doctor, number, text_on(page));
     check_files(doctor, number, page);
     check_rocksdb(doctor, number, page);
     check_tls(doctor, number, page);

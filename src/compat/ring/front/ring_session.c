@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "compat/ring/front/ring.h"
+#include "front/stats/metrics.h"
 
 /* How long a call waits for the cluster to form: enough for the bootstrap wait, a ballot and an
  * election. */
@@ -42,6 +43,7 @@ void ring_submit(struct ring_session *ring,
     ring->node_request.done = done;
     ring->node_request.owner = ring;
     ring->is_waiting = true;
+    ring->began_us = metrics_begin(ring->session->front->metrics);
     router_submit(ring->session->front->node->router, &ring->node_request);
 }
 
@@ -50,6 +52,8 @@ struct ring_session *ring_answered(struct node_request *request)
     struct ring_session *ring = request->owner;
     Q_CHECK(ring->is_waiting && request == &ring->node_request);
     ring->is_waiting = false;
+    ring->session->meter.counts[USAGE_TIME_US] +=
+        metrics_begin(ring->session->front->metrics) - ring->began_us;
     return ring;
 }
 
@@ -155,7 +159,7 @@ void ring_reply(struct ring_session *ring, const struct thrift_reply *reply)
 
 bool ring_session_is_full(const struct ring_session *ring)
 {
-    return ring->is_closing || ring->is_waiting ||
+    return ring->is_closing || ring->is_waiting || ring->session->meter.is_waiting ||
            buf_size(&ring->output) >= session_output_limit(ring->session);
 }
 
@@ -222,10 +226,11 @@ void ring_session_process(struct ring_session *ring)
         if (result == Q_EAGAIN) {
             break;
         }
-        if (result != Q_OK) {
-            ring->is_closing = true;
+        ring->is_closing = result != Q_OK || !usage_bind(ring->session);
+        if (ring->is_closing || !usage_admits(&ring->session->meter)) {
             break;
         }
+        ring->session->meter.counts[USAGE_REQUESTS]++;
         take_call(ring, size);
         serve_or_hold(ring);
     }

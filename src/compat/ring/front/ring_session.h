@@ -29,8 +29,9 @@ struct ring_session {
     struct node_request node_request;
     struct list held_link; /* In front->held_ring_calls, while held_until_ms is not 0. */
     uint64_t held_until_ms;
-    bool is_waiting; /* Waits for the node, or for the cluster to form. */
-    bool is_closing; /* The input was not valid Thrift; nothing more is read. */
+    uint64_t began_us; /* When `node_request` was submitted, from metrics_begin. */
+    bool is_waiting;   /* Waits for the node, or for the cluster to form. */
+    bool is_closing;   /* Invalid Thrift, or one connection too many; nothing more is read. */
 
     /* The request about a key. */
     struct retry_policy retry;

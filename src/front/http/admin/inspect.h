@@ -19,9 +19,10 @@ void http_inspect_locate(struct http_session *http, const struct http_words *wor
 /* diagnosis.c: GET /v1/cluster/doctor and /v1/cluster/history. */
 void http_inspect_doctor(struct http_session *http, const struct http_words *words);
 void http_inspect_history(struct http_session *http, const struct http_words *words);
-/* load.c: GET /v1/cluster/slowlog and /v1/cluster/top-keys. */
+/* load.c: GET /v1/cluster/slowlog, /v1/cluster/top-keys and /v1/cluster/top-users. */
 void http_inspect_slow_log(struct http_session *http, const struct http_words *words);
 void http_inspect_top_keys(struct http_session *http, const struct http_words *words);
+void http_inspect_top_users(struct http_session *http, const struct http_words *words);
 /* The encoded key, or null if the session may not read it. The caller owns the result. */
 json_t *http_inspect_key(const struct session *session, keyspace_id keyspace, struct bytes key);
 

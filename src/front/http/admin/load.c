@@ -1,11 +1,12 @@
-/* Routes that show what loads a node: its slow commands, and its busiest, most contended and
- * largest keys. */
+/* Routes that show what loads a node: its slow commands, its users, and its busiest, most contended
+ * and largest keys. */
 #include "front/acl/directory.h"
 #include "front/http/admin/cluster.h"
 #include "front/http/admin/inspect.h"
 #include "front/http/answer.h"
 #include "front/http/keys/value.h"
 #include "front/stats/slow_entries.h"
+#include "front/stats/user_report.h"
 #include "node/groups/disk_space.h"
 #include "node/router/key_stats/top_keys.h"
 #include "node/router/scripts/running_scripts.h"
@@ -133,6 +134,15 @@ static json_t *make_sizes(const struct session *session)
         }
     }
     return list;
+}
+
+void http_inspect_top_users(struct http_session *http, const struct http_words *words)
+{
+    (void)words;
+    if (http_cluster_is_known(http)) {
+        http_answer_json(http, 200,
+                         json_pack("{s:o}", "users", user_report_json(http->session->front)));
+    }
 }
 
 void http_inspect_top_keys(struct http_session *http, const struct http_words *words)

@@ -332,6 +332,7 @@ void http_batch_post(struct http_session *http, const struct http_words *words)
     if (keyspace == NULL || !batch_read(http, keyspace, &batch)) {
         return;
     }
+    usage_add_requests(&http->session->meter, batch.count);
     struct batch_task *task = heap_alloc(sizeof *task);
     task->task = (struct http_task){.abandon = abandon, .keyspace = keyspace->id};
     task->http = http;

@@ -350,6 +350,7 @@ static void start_commands(struct http_session *http,
         session_new(outer->front, SESSION_RESP, outer->peer, wake_session, commands);
     commands->inner = inner;
     session_set_listener(inner, &commands->listener);
+    inner->meter.is_inner = true;
     inner->login.user = outer->login.user;
     inner->login.proof = outer->login.proof;
     inner->resp->keyspace = keyspace->id;

@@ -265,7 +265,11 @@ void client_print_line(struct buf *out, const struct resp_session *resp, bool is
     } else {
         print_cluster_mode_line(out, resp, now_ms);
     }
-    buf_append_text(out, "\n");
+    const uint64_t *counts = resp->session->meter.counts;
+    buf_append_format(out, " tot-net-in=%" PRIu64 " tot-net-out=%" PRIu64 " tot-cmds=%" PRIu64,
+                      counts[USAGE_INPUT_BYTES], counts[USAGE_OUTPUT_BYTES],
+                      counts[USAGE_REQUESTS]);
+    buf_append_format(out, " tot-usec=%" PRIu64 "\n", counts[USAGE_TIME_US]);
 }
 
 void client_print_page(const struct resp_session *resp,

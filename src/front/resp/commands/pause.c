@@ -14,12 +14,10 @@ void pause_begin(struct front *front, uint64_t duration_ms, bool holds_all)
 void pause_end(struct front *front)
 {
     front->pause = (struct client_pause){0};
-    const struct list *end = &front->sessions;
-    for (struct list *at = end->next; at != NULL && at != end; at = at->next) {
-        struct session *session = LIST_ITEM(at, struct session, link);
-        if (session->kind == SESSION_RESP && session->resp->is_paused) {
-            pause_release(session->resp);
-            session_wake(session);
+    for (struct session *s = session_next(front, NULL); s != NULL; s = session_next(front, s)) {
+        if (s->kind == SESSION_RESP && s->resp->is_paused) {
+            pause_release(s->resp);
+            session_wake(s);
         }
     }
 }

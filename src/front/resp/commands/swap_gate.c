@@ -9,11 +9,6 @@
 /* No key has this version, so a WATCH with it makes EXEC fail. */
 #define VERSION_OF_NO_KEY 1
 
-static struct session *session_at(struct list *link)
-{
-    return LIST_ITEM(link, struct session, link);
-}
-
 /* ---- following the map ---- */
 
 /* Moves a transaction to the swapped keyspace. Its watches fail. It is aborted if its keys, which
@@ -68,10 +63,10 @@ void swap_gate_follow_map(struct front *front)
     for (size_t i = 0; i < swapping->known_count; i++) {
         has_swap |= heir_of(front, swapping->known[i].id) != NULL;
     }
-    const struct list *end = &front->sessions;
-    for (struct list *at = end->next; has_swap && at != NULL && at != end; at = at->next) {
-        if (session_at(at)->resp != NULL) {
-            move_session(front, session_at(at)->resp);
+    for (struct session *s = session_next(front, NULL); has_swap && s != NULL;
+         s = session_next(front, s)) {
+        if (s->resp != NULL) {
+            move_session(front, s->resp);
         }
     }
     swapping->map_version = map->version;
@@ -149,23 +144,18 @@ static enum swap_answer close_gate(struct front *front, uint64_t client, const k
     swapping->ids[0] = ids[0];
     swapping->ids[1] = ids[1];
     bool has_busy = false;
-    const struct list *end = &front->sessions;
-    for (struct list *at = end->next; at != NULL && at != end; at = at->next) {
-        const struct session *session = session_at(at);
-        has_busy |= (session->resp != NULL && resp_is_busy(front, session->resp)) ||
-                    (session->http != NULL && http_is_busy(front, session->http));
+    for (struct session *s = session_next(front, NULL); s != NULL; s = session_next(front, s)) {
+        has_busy |= (s->resp != NULL && resp_is_busy(front, s->resp)) ||
+                    (s->http != NULL && http_is_busy(front, s->http));
     }
     return has_busy ? SWAP_NOT_YET : SWAP_READY;
 }
 
 void swap_gate_wake(struct front *front)
 {
-    const struct list *end = &front->sessions;
-    for (struct list *at = end->next; at != NULL && at != end; at = at->next) {
-        struct session *session = session_at(at);
-        if ((session->resp != NULL && session->resp->is_held) ||
-            (session->http != NULL && session->http->awaits_swap)) {
-            session_wake(session);
+    for (struct session *s = session_next(front, NULL); s != NULL; s = session_next(front, s)) {
+        if ((s->resp != NULL && s->resp->is_held) || (s->http != NULL && s->http->awaits_swap)) {
+            session_wake(s);
         }
     }
 }

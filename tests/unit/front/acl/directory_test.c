@@ -322,11 +322,23 @@ TEST(a_request_from_before_the_map_is_judged_by_the_map)
     end();
 }
 
+static struct cluster_user stored_user(size_t index)
+{
+    struct cluster_user user;
+    cluster_map_user(bench->node.map, index, &user);
+    return user;
+}
+
 /* Another node has changed that user, in the map alone. */
 static void overtake(size_t place, const char *commands)
 {
     struct cluster_map *map = bench->node.map;
-    (void)snprintf(map->users[place].commands, USER_RULES_SIZE, "%s", commands);
+    struct cluster_user user = stored_user(place);
+    (void)snprintf(user.commands, USER_RULES_SIZE, "%s", commands);
+    uint8_t record[USER_RECORD_SIZE_MAX];
+    struct writer w = writer_of(record, sizeof record);
+    cluster_user_write(&w, &user);
+    REQUIRE(cluster_map_splice_users(map, place, place + 1, bytes_of(record, writer_size(&w))));
     map->users_changed = ++map->version;
 }
 
@@ -487,7 +499,7 @@ TEST(a_first_administrator_that_was_half_stored_is_completed_and_then_left_alone
     restart_with_password("first");
     hash_one();
     fake_apply_change(&bench->node);
-    REQUIRE(bench->node.map->user_count == 1 && !bench->node.map->users[0].is_enabled);
+    REQUIRE(bench->node.map->user_count == 1 && !stored_user(0).is_enabled);
     restart_with_password("second");
     EXPECT(ring_refuses());
     EXPECT(says("GET k", "-NOAUTH") && says("AUTH admin second", "+OK"));
@@ -502,7 +514,7 @@ TEST(an_existing_admin_keeps_its_password_unless_nobody_could_change_users)
         begin(SESSION_RESP);
         as_root(is_able ? "ACL SETUSER admin on >old +@all" : "ACL SETUSER admin on >old +get");
         struct cluster_map *map = bench->node.map;
-        REQUIRE(strcmp(map->users[0].name, "admin") == 0);
+        REQUIRE(bytes_equal(cluster_map_user_name(map, 0), bytes_of_text("admin")));
         map->user_count = 1;
         restart_with_password("file");
         EXPECT(says("GET k", "-NOAUTH"));
@@ -559,7 +571,8 @@ TEST(a_new_user_has_no_channels_and_a_stored_one_keeps_them)
 {
     begin(SESSION_RESP);
     /* Earlier releases stored this text for a user without a rule for channels. */
-    EXPECT(strcmp(bench->node.map->users[0].keys, "~a:*") == 0);
+    const struct cluster_user stored = stored_user(0);
+    EXPECT(strcmp(stored.keys, "~a:*") == 0);
     as_root("ACL SETUSER app ~b:*");
     EXPECT(says("AUTH app pw\r\nPUBLISH news x", "+OK\r\n:0"));
     as_root("ACL SETUSER new on nopass ~* +@all");

@@ -9,6 +9,7 @@ struct bench {
     struct front front;
     struct directory directory;
     struct user admin;
+    struct user *only_user;
     struct peer_login member;
     struct peer_login guest;
     struct greeting acceptor;
@@ -54,7 +55,8 @@ static struct bench *bench_new(const char *password, uint32_t iterations)
                                         .commands = "+@all"};
     user_init(&bench->admin, &record);
     bench->directory.front = &bench->front;
-    bench->directory.users = &bench->admin;
+    bench->only_user = &bench->admin;
+    bench->directory.users = &bench->only_user;
     bench->directory.user_count = 1;
     bench->directory.hasher = (struct password_hasher){.context = bench, .start = hash_at_once};
     bench->member.directory = &bench->directory;
