@@ -13,6 +13,9 @@
 #define CLUSTER_COMMANDS "clustercommands"
 #define FILE_SIZE_MAX    ((size_t)4 * 1024 * 1024)
 
+static const char GAINS_TEXT[] =
+    "a selector has other databases than the user, and keyspace rules apply to both";
+
 /* ---- reading ---- */
 
 /* Returns the next word, or empty bytes at the end of the line. */
@@ -43,9 +46,14 @@ static void add_text(json_t *rules, const char *rule)
     (void)json_array_append_new(rules, json_string(rule));
 }
 
-static bool is_rule_at(const json_t *rules, size_t index, const char *rule)
+static bool has_rule(const json_t *rules, const char *rule)
 {
-    return strcmp(json_string_value(json_array_get(rules, index)), rule) == 0;
+    for (size_t i = 0; i < json_array_size(rules); i++) {
+        if (strcmp(json_string_value(json_array_get(rules, i)), rule) == 0) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* Returns whether the user may run SELECT after this rule. `before` is whether it could before. */
@@ -154,10 +162,8 @@ static bool translate_rules(struct bytes line, json_t *user)
     if (!may_select && !own.may_select) {
         /* Without SELECT, a Redis user reaches at most database 0. Quorate's HTTP API needs no
          * SELECT, so that limit is made explicit. */
-        bool has_zero = json_array_size(own.databases) == 0;
-        for (size_t i = 0; i < json_array_size(own.databases); i++) {
-            has_zero = has_zero || is_rule_at(own.databases, i, "keyspace=0");
-        }
+        const bool has_zero =
+            json_array_size(own.databases) == 0 || has_rule(own.databases, "keyspace=0");
         (void)take_rule(&own, rules, bytes_of_text(has_zero ? "db=0" : "resetdbs"));
     }
     if (json_array_size(own.databases) > 0) {
@@ -216,13 +222,90 @@ static json_t *read_users(const struct cluster_client *client,
     return users;
 }
 
+/* ---- forecasting ---- */
+
+static void add_name(json_t *sentences, const char *sentence, const char *name)
+{
+    if (json_object_get(sentences, sentence) == NULL) {
+        (void)json_object_set_new(sentences, sentence, json_array());
+    }
+    char printed[IMPORT_EXAMPLE_SIZE];
+    import_print_key(bytes_of_text(name), printed);
+    add_text(json_object_get(sentences, sentence), printed);
+}
+
+static void add_losses(json_t *warnings,
+                       const char *name,
+                       const json_t *user,
+                       const struct user_preview *preview)
+{
+    if (cluster_truth(user, "loses")) {
+        add_name(warnings,
+                 "the selectors of these users had all databases, and get only their user's", name);
+    }
+    if (preview->loses_commands) {
+        add_name(warnings,
+                 "these users lack some keys, so SCAN and KEYS need a prefix that they have, and "
+                 "they lose RANDOMKEY, MONITOR and the flushes",
+                 name);
+    }
+    if (preview->loses_notifications) {
+        add_name(warnings,
+                 "these users lack some keys, so they can subscribe to notifications only by "
+                 "__keyspace@N__: and a prefix that they have, unless they get %R~*",
+                 name);
+    }
+}
+
+void import_users_forecast(struct users_forecast *forecast,
+                           const struct import_preview *preview,
+                           struct bytes line)
+{
+    json_t *users = json_object();
+    const char *refusal = read_line(line, users);
+    void *only = json_object_iter(users);
+    const char *name = only != NULL ? json_object_iter_key(only) : "?";
+    const json_t *user = json_object_iter_value(only);
+    const json_t *rules = json_object_get(user, "rules");
+    const struct user_preview seen =
+        refusal == NULL ? preview->user(name, rules) : (struct user_preview){.refusal = refusal};
+    refusal = cluster_truth(user, "gains") ? GAINS_TEXT : seen.refusal;
+    forecast->count++;
+    forecast->size += seen.size;
+    if (refusal != NULL) {
+        char sentence[IMPORT_ERROR_SIZE];
+        (void)snprintf(sentence, sizeof sentence, "these users would be refused (%s)", refusal);
+        add_name(forecast->blockers, sentence, name);
+    } else if (strcmp(name, "default") != 0 || !has_rule(rules, "nopass")) {
+        add_name(forecast->warnings,
+                 "these users are not copied with the keys, but by `quorate import users`", name);
+    }
+    add_losses(forecast->warnings, name, user, &seen);
+    json_decref(users);
+}
+
+void import_append_names(struct buf *out, const json_t *names)
+{
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        const json_t *name = json_array_get(names, i);
+        buf_append_text(out, i > 0 ? ", " : "");
+        if (json_is_string(name)) {
+            buf_append_text(out, json_string_value(name));
+        } else {
+            buf_append_format(out, "%lld", (long long)json_integer_value(name));
+        }
+    }
+}
+
 /* ---- writing ---- */
 
 struct importing {
     const struct cluster_client *client;
     const json_t *existing; /* The users as the cluster lists them. */
+    const struct import_preview *preview;
     bool replaces;
-    json_t *result; /* Arrays of names: "imported", "kept" and "refused". */
+    json_t *result;   /* Arrays of names: "imported", "kept" and "refused". */
+    json_t *warnings; /* As in struct users_forecast. */
 };
 
 /* The user `default` counts as existing only if it has been restricted. */
@@ -251,23 +334,15 @@ static bool names_channels(const json_t *rules)
 /* Sends the user's rules, with the results of cluster_ask. */
 static int send_rules(const struct cluster_client *client,
                       const char *path,
-                      const char *name,
-                      json_t *body,
+                      const json_t *user,
                       json_t **out_answer)
 {
-    if (cluster_truth(body, "gains")) {
-        *out_answer = json_pack(
-            "{ss}", "message",
-            "a selector has other databases than the user, and keyspace rules apply to both");
+    if (cluster_truth(user, "gains")) {
+        *out_answer = json_pack("{ss}", "message", GAINS_TEXT);
         return 400;
     }
-    if (json_object_del(body, "loses") == 0) {
-        cluster_error(
-            client,
-            "warning: the selectors of user %s had all databases, and now have only the user's",
-            name);
-    }
-    return cluster_ask(client, "PATCH", path, json_incref(body), out_answer);
+    return cluster_ask(client, "PATCH", path,
+                       json_pack("{sO}", "rules", json_object_get(user, "rules")), out_answer);
 }
 
 static bool set_user(const struct cluster_client *client, const char *name, json_t *body)
@@ -280,8 +355,7 @@ static bool set_user(const struct cluster_client *client, const char *name, json
     buf_append_uint(&path, 0, 1);
     json_t *answer = NULL;
     import_print_key(bytes_of_text(name), printed);
-    const int status =
-        send_rules(client, (const char *)buf_bytes(&path).data, printed, body, &answer);
+    const int status = send_rules(client, (const char *)buf_bytes(&path).data, body, &answer);
     if (status != 200) {
         const bool has_detail = json_string_length(json_object_get(answer, "detail")) > 0;
         buf_append_format(&line, "quorate %s: user %s is not imported: %s%s\n", client->command,
@@ -306,6 +380,11 @@ static void import_one(const struct importing *importing, const char *name, json
     } else {
         cluster_error(importing->client, "user %s exists here, and is kept; see --replace", name);
     }
+    if (strcmp(outcome, "imported") == 0) {
+        const struct user_preview seen =
+            importing->preview->user(name, json_object_get(body, "rules"));
+        add_losses(importing->warnings, name, body, &seen);
+    }
     (void)json_array_append_new(json_object_get(importing->result, outcome), json_string(name));
 }
 
@@ -318,6 +397,20 @@ static int turn_of(const char *name)
         return 2;
     }
     return strcmp(name, "default") == 0 ? 1 : 0;
+}
+
+static void print_warnings(const struct cluster_client *client, json_t *warnings)
+{
+    for (void *at = json_object_iter(warnings); at != NULL;
+         at = json_object_iter_next(warnings, at)) {
+        struct buf line = {0};
+        buf_append_format(&line, "quorate %s: warning: %s: ", client->command,
+                          json_object_iter_key(at));
+        import_append_names(&line, json_object_iter_value(at));
+        buf_append_text(&line, "\n");
+        terminal_write(client->errors, buf_bytes(&line), TERMINAL_MESSAGE);
+        buf_deinit(&line);
+    }
 }
 
 static enum cli_exit report(const struct cluster_client *client, const json_t *result)
@@ -345,6 +438,7 @@ static enum cli_exit report(const struct cluster_client *client, const json_t *r
 static enum cli_exit import_text(const struct cluster_client *client,
                                  const char *source,
                                  struct bytes text,
+                                 const struct import_preview *preview,
                                  bool replaces)
 {
     json_t *users = read_users(client, source, text);
@@ -352,7 +446,9 @@ static enum cli_exit import_text(const struct cluster_client *client,
     const struct importing importing = {
         .client = client,
         .existing = json_object_get(listing, "users"),
+        .preview = preview,
         .replaces = replaces,
+        .warnings = json_object(),
         .result = json_pack("{s[] s[] s[]}", "imported", "kept", "refused")};
     for (int turn = 0; turn <= 2 && listing != NULL; turn++) {
         for (void *at = json_object_iter(users); at != NULL;
@@ -362,6 +458,8 @@ static enum cli_exit import_text(const struct cluster_client *client,
             }
         }
     }
+    print_warnings(client, importing.warnings);
+    json_decref(importing.warnings);
     const enum cli_exit code = listing != NULL ? report(client, importing.result) : CLI_ERROR;
     json_decref(importing.result);
     json_decref(listing);
@@ -373,13 +471,14 @@ static enum cli_exit import_text(const struct cluster_client *client,
 
 enum cli_exit import_users_of_file(const struct cluster_client *client,
                                    const char *path,
+                                   const struct import_preview *preview,
                                    bool replaces)
 {
     struct buf text = {0};
     char error[600];
     enum cli_exit code = CLI_ERROR;
     if (text_file_read(path, FILE_SIZE_MAX, &text, error, sizeof error)) {
-        code = import_text(client, path, buf_bytes(&text), replaces);
+        code = import_text(client, path, buf_bytes(&text), preview, replaces);
     } else {
         cluster_error(client, "%s%s", error,
                       strchr(path, ':') != NULL ? "; a server is named as redis://HOST:PORT" : "");
@@ -412,6 +511,7 @@ static bool list_users(struct redis *redis, struct buf *out)
 
 enum cli_exit import_users_of_server(const struct cluster_client *client,
                                      const struct import_redis_options *server,
+                                     const struct import_preview *preview,
                                      bool replaces)
 {
     char error[IMPORT_ERROR_SIZE];
@@ -419,7 +519,7 @@ enum cli_exit import_users_of_server(const struct cluster_client *client,
     enum cli_exit code = CLI_ERROR;
     struct redis *redis = redis_connect(server, error);
     if (redis != NULL && list_users(redis, &text)) {
-        code = import_text(client, server->address, buf_bytes(&text), replaces);
+        code = import_text(client, server->address, buf_bytes(&text), preview, replaces);
     } else {
         cluster_error(client, "%s", redis != NULL ? redis->source.error : error);
     }

@@ -94,42 +94,45 @@ static bool reads_all_keys(const struct user *user)
 static bool has_notified_keys(const struct user *user, struct bytes channel, bool is_pattern)
 {
     struct bytes key;
-    return notification_key(channel, &key) &&
-           (is_pattern ? user_has_matches(user, key) : user_has_key(user, key));
+    return !is_notification_channel(channel) || reads_all_keys(user) ||
+           (notification_key(channel, &key) &&
+            (is_pattern ? user_has_matches(user, key) : user_has_key(user, key)));
 }
 
-Q_NOINLINE static bool has_channel(const struct session *session,
-                                   const struct user *user,
-                                   struct bytes channel,
-                                   bool is_pattern)
+Q_NOINLINE static enum denial_reason check_channel(const struct session *session,
+                                                   const struct user *user,
+                                                   struct bytes channel,
+                                                   bool is_pattern)
 {
     /* Sentinel's events reveal no more than the command SENTINEL. */
     if (session->listener->mode == LISTENER_SENTINEL || sentinel_reserves(channel)) {
-        return true;
-    }
-    if (!user_has_channel(user, channel, is_pattern)) {
-        return false;
+        return DENIED_NOTHING;
     }
     /* A pattern that matches any database is allowed, and gets only the notifications of the user's
      * keyspaces. */
-    const int64_t number = notification_database(channel, is_pattern);
-    return !is_notification_channel(channel) ||
-           ((reads_all_keys(user) || has_notified_keys(user, channel, is_pattern)) &&
-            (number < 0 || has_database(session->front->node->ctx, user, number)));
+    const int64_t number =
+        is_notification_channel(channel) ? notification_database(channel, is_pattern) : -1;
+    if (!user_has_channel(user, channel, is_pattern) ||
+        (number >= 0 && !has_database(session->front->node->ctx, user, number))) {
+        return DENIED_CHANNEL;
+    }
+    return has_notified_keys(user, channel, is_pattern) ? DENIED_NOTHING : DENIED_NOTIFIED_KEYS;
 }
 
-/* The position of the first channel that the user lacks; 0 = none. */
-static size_t find_denied_channel(const struct call *call, const struct user *user)
+/* Finds the first channel that the user may not use. */
+static struct denial check_channels(const struct call *call, const struct user *user)
 {
     const enum command_id id = call->command->id;
     const bool publishes = id == CMD_PUBLISH || id == CMD_SPUBLISH;
     const bool subscribes = id == CMD_SUBSCRIBE || id == CMD_PSUBSCRIBE || id == CMD_SSUBSCRIBE;
     for (size_t i = 1; i < call->arg_count && (subscribes || (publishes && i == 1)); i++) {
-        if (!has_channel(call->resp->session, user, call->args[i], id == CMD_PSUBSCRIBE)) {
-            return i;
+        const enum denial_reason reason =
+            check_channel(call->resp->session, user, call->args[i], id == CMD_PSUBSCRIBE);
+        if (reason != DENIED_NOTHING) {
+            return (struct denial){reason, call->args[i], i};
         }
     }
-    return 0;
+    return (struct denial){0};
 }
 
 /* ---- keys ---- */
@@ -176,9 +179,9 @@ static struct denial check_set(const struct call *call, const struct user *user,
     if (!may_run(call, user)) {
         return (struct denial){.reason = DENIED_COMMAND};
     }
-    const size_t channel = find_denied_channel(call, user);
-    if (channel > 0) {
-        return (struct denial){DENIED_CHANNEL, call->args[channel], channel};
+    const struct denial of_channel = check_channels(call, user);
+    if (of_channel.reason != DENIED_NOTHING) {
+        return of_channel;
     }
     if (!user->has_all_keyspaces && !has_destination(call, user)) {
         return (struct denial){.reason = DENIED_KEYSPACE, .position = 1};
@@ -264,6 +267,10 @@ static void append_cause(struct buf *out,
     case DENIED_CHANNEL:
         buf_append_text(out, "access one of the channels used as arguments");
         break;
+    case DENIED_NOTIFIED_KEYS:
+        buf_append_text(out, "access all keys that the channel could tell of: subscribe to "
+                             "__keyspace@N__: and a prefix that it has, or give it %R~*");
+        break;
     }
 }
 
@@ -271,11 +278,10 @@ static void add_to_log(const struct call *call,
                        const struct user *user,
                        const struct denial *denial)
 {
-    static const enum acl_reason reasons[] = {[DENIED_COMMAND] = ACL_REASON_COMMAND,
-                                              [DENIED_KEYSPACE] = ACL_REASON_KEYSPACE,
-                                              [DENIED_LISTING] = ACL_REASON_COMMAND,
-                                              [DENIED_KEY] = ACL_REASON_KEY,
-                                              [DENIED_CHANNEL] = ACL_REASON_CHANNEL};
+    static const enum acl_reason reasons[] = {
+        [DENIED_COMMAND] = ACL_REASON_COMMAND, [DENIED_KEYSPACE] = ACL_REASON_KEYSPACE,
+        [DENIED_LISTING] = ACL_REASON_COMMAND, [DENIED_KEY] = ACL_REASON_KEY,
+        [DENIED_CHANNEL] = ACL_REASON_CHANNEL, [DENIED_NOTIFIED_KEYS] = ACL_REASON_KEY};
     struct buf command = {0};
     append_command(&command, call);
     acl_log_add(call->resp->session, user->record.name, reasons[denial->reason],

@@ -14,7 +14,8 @@ enum denial_reason {
     DENIED_KEYSPACE,
     DENIED_LISTING, /* The command could reveal keys that it does not name. */
     DENIED_KEY,
-    DENIED_CHANNEL
+    DENIED_CHANNEL,
+    DENIED_NOTIFIED_KEYS /* The user has the channel, but not all keys that it tells of. */
 };
 
 struct denial {

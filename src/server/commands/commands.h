@@ -67,6 +67,7 @@ enum cli_exit import_rdb_command(const struct options *options,
                                  const struct cluster_client *client);
 enum cli_exit import_users_command(const struct options *options,
                                    const struct cluster_client *client);
+extern const struct import_preview import_preview;
 
 /* Writes docs/reference/configuration.md. */
 void options_write_reference(FILE *out);

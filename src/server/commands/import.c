@@ -155,7 +155,8 @@ static enum cli_exit run_check(const struct cluster_client *client,
         cluster_error(client, "%s", error);
         return CLI_ERROR;
     }
-    const enum cli_exit code = import_redis_assess(client, is_all ? all : &one, count);
+    const enum cli_exit code =
+        import_redis_assess(client, is_all ? all : &one, count, &import_preview);
     heap_free(all);
     return code;
 }

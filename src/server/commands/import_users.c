@@ -29,13 +29,14 @@ enum cli_exit import_users_command(const struct options *options,
     }
     const bool replaces = options_switch(options, "replace");
     if (strstr(options->operands[0], "://") == NULL) {
-        return import_users_of_file(client, options->operands[0], replaces);
+        return import_users_of_file(client, options->operands[0], &import_preview, replaces);
     }
     struct redis_peer peer;
     if (!redis_peer_options_read(options, client, "source", &peer)) {
         return CLI_USAGE;
     }
-    const enum cli_exit code = import_users_of_server(client, &peer.options, replaces);
+    const enum cli_exit code =
+        import_users_of_server(client, &peer.options, &import_preview, replaces);
     transport_tls_free(peer.tls);
     return code;
 }

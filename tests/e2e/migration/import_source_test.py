@@ -3,6 +3,7 @@
 import base64
 import codecs
 import json
+import re
 
 import e2e_path  # noqa: F401
 from harness import (QUORATE, Process, Resp, Serve, case, contains, encode, equal, expect,
@@ -170,15 +171,71 @@ def check():
         equal(source.ok("DEBUG", "DIGEST"), before)
     wanted = [("warning", "commands", "debug is not supported"),
               ("warning", "eviction", "allkeys-lru"), ("warning", "follow", "repl-backlog-size"),
-              ("warning", "functions", "tools"), ("warning", "users", "app is not copied"),
+              ("warning", "functions", "tools"),
+              ("warning", "users", "`quorate import users`: app"),
               ("warning", "keys", "string over 16 MiB (huge)"),
               ("blocker", "keys", "element over 16 MiB (wide)"),
               ("blocker", "keys", "key name over 16 KiB"),
-              ("warning", "keys", "database 20 needs a keyspace")]
+              ("warning", "keys", "--shards 1` first: 20")]
     for level, area, text in wanted:
         expect(any((each["level"], each["area"]) == (level, area) and text in each["text"]
                    for each in findings), f"{text}: {findings}")
     equal(len(findings), len(wanted), str(findings))
+
+
+@case("--check knows what cannot fit, and names many users or databases in one finding")
+def check_limits():
+    port = start_redis("--databases", "10001", "--repl-backlog-size", "64mb")
+
+    def findings(code):
+        out = from_redis(port, "--check", "--all", "-o", "json", code=code)[0]
+        return sorted((each["level"], each["text"]) for each in json.loads(out)["findings"])
+
+    def fill(databases):
+        for database in databases:
+            source.ok("SELECT", database)
+            source.ok("SET", "key", 1)
+
+    with Resp(port) as source:
+        fill(range(64))
+        for number in range(1023):
+            source.ok("ACL", "SETUSER", f"app{number}", "on", "nopass", "~*", "+@all")
+        (_, databases), (_, users) = findings(0)
+        equal((databases.count(", "), users.rpartition(": ")[2].count("app")), (47, 1023))
+        fill([10000])
+        source.ok("XGROUP", "CREATE", "stream", "g" * 1025, "$", "MKSTREAM")
+        source.ok("ACL", "SETUSER", "a/b")
+        source.ok("ACL", "SETUSER", "app1", *(f">{number}" for number in range(5)))
+        source.ok("ACL", "SETUSER", "app2", "resetkeys", "~" + "k" * 8200)
+        source.ok("ACL", "SETUSER", "app3", "-@all", "+select|0")
+        blockers = [text for level, text in findings(1) if level == "blocker"]
+    wanted = ["^1025 users take", "^65 databases", "--keyspace: 10000$", "name over 1 KiB",
+              "name of a user.*: a/b$", "4 passwords.*: app1$", "8191 bytes.*: app2$",
+              "Unknown command.*: app3$"]
+    equal([pattern for pattern in wanted if not any(re.search(pattern, text) for text in blockers)],
+          [], str(blockers))
+    equal(len(blockers), len(wanted), str(blockers))
+
+
+@case("--check and `import users` name the users that lose rights, and the refusal blames keys")
+def narrowed_users():
+    port = start_redis()
+    with Resp(port) as source:
+        for name, rules in {"proxy": "~routes* &* -@all +psubscribe +get",
+                            "lister": "-@all (~a:* +scan)",
+                            "reader": "%R~* &* -@all +@read +@pubsub",
+                            "exact": "~b:* &__keyspace@0__:b:* -@all +psubscribe"}.items():
+            source.ok("ACL", "SETUSER", name, "on", "nopass", *rules.split())
+    target = keyspace(50)
+    for text in (from_redis(port, "--check")[0],
+                 quorate_import("users", f"redis://127.0.0.1:{port}", "--http",
+                                f"127.0.0.1:{node.http(1)}")[1]):
+        equal(re.findall(r"lack some keys, so (SCAN|they can subscribe).*: (.*)", text),
+              [("SCAN", "lister"), ("they can subscribe", "proxy")], text)
+    contains(ask(target, "ACL", "DRYRUN", "proxy", "PSUBSCRIBE", "__keyspace*:routes*").decode(),
+             "all keys that the channel could tell of")
+    equal(ask(target, "ACL", "DRYRUN", "exact", "PSUBSCRIBE", "__keyspace@0__:b:*"), "OK")
+    equal(ask(target, "ACL", "DELUSER", "proxy", "lister", "reader", "exact"), 4)
 
 
 @case("--all imports every database, or nothing if one of the keyspaces has keys")

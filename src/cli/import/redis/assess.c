@@ -4,7 +4,10 @@
 #include "base/err.h"
 #include "cli/import/redis/connection.h"
 #include "cli/import/redis/traits.h"
+#include "cli/import/users.h"
+#include "cli/stream_pairs.h"
 #include "cli/text/plural.h"
+#include "core/cluster/map.h"
 #include "db/command.h"
 
 #include <stdarg.h>
@@ -22,12 +25,17 @@
 #define WARNING "warning"
 
 struct assessment {
+    const struct import_preview *preview;
     json_t *findings;
+    json_t *databases; /* The numbers of those that were read. */
     struct redis *redis;
     uint64_t keys;
     uint64_t bytes;
     struct buf key; /* The key that is being read. */
     bool is_key_noted;
+    bool is_stream;
+    bool has_pair_name; /* The stream's next element is the value of `pair_name`. */
+    struct buf pair_name;
     struct import_left bitmaps; /* Strings above VALUE_SIZE_MAX in the current database. */
     /* Properties of the current server. */
     int64_t redis_release;
@@ -35,20 +43,56 @@ struct assessment {
     bool lets_scripts_write;
 };
 
+/* Takes over `text`. A finding that several servers have is listed once. */
+static void add_text(struct assessment *assessment,
+                     const char *level,
+                     const char *area,
+                     struct buf *text)
+{
+    uint8_t *bytes = text->data + text->start;
+    for (size_t i = 0; i < buf_size(text); i++) {
+        bytes[i] = bytes[i] >= ' ' && bytes[i] <= '~' ? bytes[i] : '?';
+    }
+    buf_append_uint(text, 0, 1);
+    const char *whole = (const char *)buf_bytes(text).data;
+    const char *server = assessment->redis->address;
+    const json_t *same = cluster_find_text(assessment->findings, "text", whole);
+    if (same == NULL) {
+        (void)json_array_append_new(assessment->findings,
+                                    json_pack("{ss ss ss ss s[]}", "level", level, "area", area,
+                                              "server", server, "text", whole, "other_servers"));
+    } else if (!cluster_field_is(same, "server", server)) {
+        (void)json_array_append_new(json_object_get(same, "other_servers"), json_string(server));
+    }
+    buf_deinit(text);
+}
+
 __attribute__((format(printf, 4, 5))) static void add_finding(
     struct assessment *assessment, const char *level, const char *area, const char *format, ...)
 {
-    char text[IMPORT_ERROR_SIZE];
+    char printed[IMPORT_ERROR_SIZE];
     va_list arguments;
     va_start(arguments, format);
-    (void)vsnprintf(text, sizeof text, format, arguments);
+    (void)vsnprintf(printed, sizeof printed, format, arguments);
     va_end(arguments);
-    for (char *c = text; *c != '\0'; c++) {
-        *c = (char)(*c >= ' ' && *c <= '~' ? *c : '?');
+    struct buf text = {0};
+    buf_append_text(&text, printed);
+    add_text(assessment, level, area, &text);
+}
+
+/* Adds one finding about all of `names`, if there are any. */
+static void add_list(struct assessment *assessment,
+                     const char *level,
+                     const char *area,
+                     const char *sentence,
+                     const json_t *names)
+{
+    if (json_array_size(names) > 0) {
+        struct buf text = {0};
+        buf_append_format(&text, "%s: ", sentence);
+        import_append_names(&text, names);
+        add_text(assessment, level, area, &text);
     }
-    (void)json_array_append_new(assessment->findings,
-                                json_pack("{ss ss ss ss}", "level", level, "area", area, "server",
-                                          assessment->redis->address, "text", text));
 }
 
 /* Sends a command. If the server refuses it, returns Q_OK with *out_is_answered false, and adds a
@@ -204,38 +248,75 @@ static int assess_replication(struct assessment *assessment)
     return result;
 }
 
-/* Adds a finding for each value of the field `field` in the last reply. */
-static void add_each(struct assessment *assessment,
-                     const char *field,
-                     const char *level,
-                     const char *area,
-                     const char *text)
+/* Returns the first field's value of each map in the last reply, if that field is `field`. The
+ * caller owns the list. */
+static json_t *list_names(const struct assessment *assessment, const char *field)
 {
     const struct resp_connection *reply = assessment->redis->connection;
+    json_t *names = json_array();
     for (size_t i = 2; i < reply->item_count; i++) {
         if (reply->items[i - 2].type == RESP_TYPE_ARRAY &&
             resp_info_equals(reply->items[i - 1].bytes, field)) {
-            const struct bytes name = reply->items[i].bytes;
-            add_finding(assessment, level, area, "%.*s %s", (int)name.size, (const char *)name.data,
-                        text);
+            char name[IMPORT_EXAMPLE_SIZE];
+            import_print_key(reply->items[i].bytes, name);
+            (void)json_array_append_new(names, json_string(name));
         }
     }
+    return names;
 }
 
-static int assess_extensions(struct assessment *assessment)
+static int assess_modules(struct assessment *assessment)
 {
     bool is_answered = false;
-    int result = query_server(assessment, "modules", "MODULE LIST", &is_answered);
-    if (is_answered) {
-        add_each(assessment, "name", WARNING, "modules", "is loaded; Quorate has no modules");
+    const int result = query_server(assessment, "modules", "MODULE LIST", &is_answered);
+    json_t *names = is_answered ? list_names(assessment, "name") : NULL;
+    /* Every Redis 8 has this module. If it is in use, its commands and keys are blockers. */
+    for (size_t i = json_array_size(names); i-- > 0;) {
+        if (strcmp(json_string_value(json_array_get(names, i)), "vectorset") == 0) {
+            (void)json_array_remove(names, i);
+        }
     }
-    result = result == Q_OK ? query_server(assessment, "functions", "FUNCTION LIST", &is_answered)
-                            : result;
-    if (result == Q_OK && is_answered) {
-        add_each(assessment, "library_name", WARNING, "functions",
-                 "is a library, which --follow copies and the one-pass import does not");
-    }
+    add_list(assessment, WARNING, "modules", "Quorate has no modules, and these are loaded", names);
+    json_decref(names);
     return result;
+}
+
+static int assess_functions(struct assessment *assessment)
+{
+    bool is_answered = false;
+    const int result =
+        query_server(assessment, "functions", "FUNCTION LIST WITHCODE", &is_answered);
+    if (!is_answered) {
+        return result;
+    }
+    const struct resp_connection *reply = assessment->redis->connection;
+    const struct import_preview *preview = assessment->preview;
+    size_t bytes = 0;
+    for (size_t i = 1; i < reply->item_count; i++) {
+        const bool is_code = resp_info_equals(reply->items[i - 1].bytes, "library_code");
+        bytes += is_code ? reply->items[i].bytes.size : 0;
+    }
+    json_t *names = list_names(assessment, "library_name");
+    if (json_array_size(names) > preview->libraries_max || bytes > preview->library_bytes_max) {
+        add_finding(assessment, BLOCKER, "functions",
+                    "%zu libraries have %zu bytes of code, and a cluster holds %zu with %zu bytes",
+                    json_array_size(names), bytes, preview->libraries_max,
+                    preview->library_bytes_max);
+    }
+    add_list(assessment, WARNING, "functions",
+             "--follow copies these libraries, and the one-pass import does not", names);
+    json_decref(names);
+    return result;
+}
+
+/* Takes over `sentences` (struct users_forecast). */
+static void add_users(struct assessment *assessment, const char *level, json_t *sentences)
+{
+    for (void *at = json_object_iter(sentences); at != NULL;
+         at = json_object_iter_next(sentences, at)) {
+        add_list(assessment, level, "users", json_object_iter_key(at), json_object_iter_value(at));
+    }
+    json_decref(sentences);
 }
 
 static int assess_users(struct assessment *assessment)
@@ -243,21 +324,17 @@ static int assess_users(struct assessment *assessment)
     bool is_answered = false;
     const int result = query_server(assessment, "users", "ACL LIST", &is_answered);
     const struct resp_connection *reply = assessment->redis->connection;
+    struct users_forecast forecast = {.blockers = json_object(), .warnings = json_object()};
     for (size_t i = 1; is_answered && i < reply->item_count; i++) {
-        struct bytes rules = reply->items[i].bytes;
-        (void)resp_info_take(&rules, ' ');
-        const struct bytes name = resp_info_take(&rules, ' ');
-        bool is_open = false;
-        while (rules.size > 0) {
-            const struct bytes rule = resp_info_take(&rules, ' ');
-            is_open = is_open || resp_info_equals(rule, "nopass");
-        }
-        if (!is_open || !resp_info_equals(name, "default")) {
-            add_finding(assessment, WARNING, "users",
-                        "%.*s is not copied with the keys: use `quorate import users`",
-                        (int)name.size, (const char *)name.data);
-        }
+        import_users_forecast(&forecast, assessment->preview, reply->items[i].bytes);
     }
+    if (forecast.count > CLUSTER_USERS_MAX || forecast.size > CLUSTER_USERS_SIZE_MAX) {
+        add_finding(assessment, BLOCKER, "users",
+                    "%zu users take %zu bytes, and a cluster holds %d with %zu bytes",
+                    forecast.count, forecast.size, CLUSTER_USERS_MAX, CLUSTER_USERS_SIZE_MAX);
+    }
+    add_users(assessment, BLOCKER, forecast.blockers);
+    add_users(assessment, WARNING, forecast.warnings);
     return result;
 }
 
@@ -266,12 +343,45 @@ static int assess_server(struct assessment *assessment)
     int result = assess_settings(assessment);
     result = result == Q_OK ? assess_commands(assessment) : result;
     result = result == Q_OK ? assess_sentinels(assessment) : result;
-    result = result == Q_OK ? assess_extensions(assessment) : result;
+    result = result == Q_OK ? assess_modules(assessment) : result;
+    result = result == Q_OK ? assess_functions(assessment) : result;
     result = result == Q_OK ? assess_users(assessment) : result;
     return result == Q_OK ? assess_replication(assessment) : result;
 }
 
 /* ---- the keys ---- */
+
+/* Takes the next element of a stream, and returns whether it completes a group or a consumer whose
+ * name is too long. */
+static bool has_long_name(struct assessment *assessment, struct bytes element)
+{
+    assessment->has_pair_name = !assessment->has_pair_name;
+    if (assessment->has_pair_name) {
+        buf_clear(&assessment->pair_name);
+        buf_append(&assessment->pair_name, element);
+        return false;
+    }
+    struct stream_pair pair;
+    const size_t most = assessment->preview->stream_name_max;
+    return stream_pair_read(buf_bytes(&assessment->pair_name), element, &pair) &&
+           ((pair.item.kind == RDB_ITEM_GROUP && pair.item.group.name.size > most) ||
+            (pair.item.kind == RDB_ITEM_CONSUMER && pair.item.consumer.name.size > most));
+}
+
+/* Returns the kind of thing that a cluster cannot store, or NULL. */
+static const char *find_excess(struct assessment *assessment, const struct record *record)
+{
+    if (buf_size(&assessment->key) > KEY_SIZE_MAX) {
+        return "key name over 16 KiB";
+    }
+    if (record->value.size > VALUE_SIZE_MAX) {
+        return "element over 16 MiB";
+    }
+    return assessment->is_stream && record->kind == RECORD_ELEMENT &&
+                   has_long_name(assessment, record->value)
+               ? "group or consumer name over 1 KiB"
+               : NULL;
+}
 
 static int take_record(void *context, const struct record *record)
 {
@@ -280,14 +390,15 @@ static int take_record(void *context, const struct record *record)
         buf_clear(&assessment->key);
         buf_append(&assessment->key, record->key);
         assessment->is_key_noted = false;
+        assessment->is_stream = record->kind == RECORD_STREAM;
+        assessment->has_pair_name = false;
     }
     const struct bytes key = buf_bytes(&assessment->key);
     if (record->kind == RECORD_BITMAP && assessment->bitmaps.count++ == 0) {
         import_print_key(key, assessment->bitmaps.example);
     }
-    if (!assessment->is_key_noted &&
-        (key.size > KEY_SIZE_MAX || record->value.size > VALUE_SIZE_MAX)) {
-        const char *kind = key.size > KEY_SIZE_MAX ? "key name over 16 KiB" : "element over 16 MiB";
+    const char *kind = assessment->is_key_noted ? NULL : find_excess(assessment, record);
+    if (kind != NULL) {
         import_source_leave(&assessment->redis->source, bytes_of_text(kind), key);
         assessment->is_key_noted = true;
     }
@@ -320,17 +431,45 @@ static int assess_keys(struct assessment *assessment, const struct cluster_clien
             assessment->bitmaps.example, assessment->bitmaps.count > 1 ? ", ..." : "");
         assessment->bitmaps.count = 0;
     }
-    if (source->keyspace > DATABASE_AUTOMATIC_MAX) {
-        add_finding(
-            assessment, WARNING, "keys",
-            "database %u needs a keyspace: quorate keyspace create db%u --number %u --shards 1",
-            source->keyspace, source->keyspace, source->keyspace);
+    if (!cluster_list_has(assessment->databases, source->keyspace)) {
+        (void)json_array_append_new(assessment->databases, json_integer(source->keyspace));
     }
     if (json_array_size(source->not_imported) > 0 || source->lacks_slots) {
         add_finding(assessment, WARNING, "keys",
                     "other databases or masters have keys, too: add --all");
     }
     return result;
+}
+
+/* With --all, each database needs the keyspace of its number. */
+static void assess_databases(struct assessment *assessment)
+{
+    const size_t count = json_array_size(assessment->databases);
+    if (count > CLUSTER_KEYSPACES_MAX) {
+        add_finding(assessment, BLOCKER, "keys",
+                    "%zu databases need a keyspace each, and a cluster has at most %d", count,
+                    CLUSTER_KEYSPACES_MAX);
+    }
+    json_t *beyond = json_array();
+    json_t *missing = json_array();
+    for (size_t i = 0; i < count; i++) {
+        json_t *number = json_array_get(assessment->databases, i);
+        if (json_integer_value(number) > CLUSTER_NUMBER_MAX) {
+            (void)json_array_append(beyond, number);
+        } else if (json_integer_value(number) > DATABASE_AUTOMATIC_MAX &&
+                   count <= CLUSTER_KEYSPACES_MAX) {
+            (void)json_array_append(missing, number);
+        }
+    }
+    add_list(assessment, count > 1 ? BLOCKER : WARNING, "keys",
+             "no keyspace can have the numbers of these databases, so import each with --db and "
+             "--keyspace",
+             beyond);
+    add_list(assessment, WARNING, "keys",
+             "these databases need `quorate keyspace create dbN --number N --shards 1` first",
+             missing);
+    json_decref(beyond);
+    json_decref(missing);
 }
 
 /* ---- the report ---- */
@@ -344,10 +483,16 @@ static enum cli_exit print_assessment(const struct assessment *assessment,
         const char *level = cluster_text(finding, "level");
         blockers += strcmp(level, BLOCKER) == 0;
         if (client->output != CLI_JSON) {
+            const size_t others = json_array_size(json_object_get(finding, "other_servers"));
+            char more[40] = "";
+            if (others > 0 && client->output == CLI_TABLE) {
+                (void)snprintf(more, sizeof more, " and %zu more", others);
+            }
             (void)fprintf(client->out,
-                          client->output == CLI_PLAIN ? "%s\t%s\t%s\t%s\n" : "%s  %-9s  %s  %s\n",
+                          client->output == CLI_PLAIN ? "%s\t%s\t%s%s\t%s\n"
+                                                      : "%s  %-9s  %s%s  %s\n",
                           level, cluster_text(finding, "area"), cluster_text(finding, "server"),
-                          cluster_text(finding, "text"));
+                          more, cluster_text(finding, "text"));
         }
     }
     if (client->output == CLI_JSON) {
@@ -368,9 +513,11 @@ static enum cli_exit print_assessment(const struct assessment *assessment,
 
 enum cli_exit import_redis_assess(const struct cluster_client *client,
                                   const struct import_job *jobs,
-                                  size_t count)
+                                  size_t count,
+                                  const struct import_preview *preview)
 {
-    struct assessment assessment = {.findings = json_array()};
+    struct assessment assessment = {
+        .preview = preview, .findings = json_array(), .databases = json_array()};
     int result = Q_OK;
     for (size_t i = 0; i < count && result == Q_OK; i++) {
         assessment.redis = (struct redis *)jobs[i].source;
@@ -382,11 +529,14 @@ enum cli_exit import_redis_assess(const struct cluster_client *client,
             cluster_error(client, "%s", jobs[i].source->error);
         }
     }
+    assess_databases(&assessment);
     const enum cli_exit code = result == Q_OK ? print_assessment(&assessment, client) : CLI_ERROR;
     for (size_t i = 0; i < count; i++) {
         jobs[i].source->close(jobs[i].source);
     }
     json_decref(assessment.findings);
+    json_decref(assessment.databases);
     buf_deinit(&assessment.key);
+    buf_deinit(&assessment.pair_name);
     return code;
 }

@@ -5,6 +5,7 @@
 #define Q_CLI_IMPORT_REDIS_SOURCE_H
 
 #include "cli/import/import.h"
+#include "cli/import/preview.h"
 
 struct import_redis_options {
     const char *address; /* host:port */
@@ -33,6 +34,7 @@ struct import_job *import_redis_open_all(const struct import_redis_options *opti
  * of the sources. */
 enum cli_exit import_redis_assess(const struct cluster_client *client,
                                   const struct import_job *jobs,
-                                  size_t count);
+                                  size_t count,
+                                  const struct import_preview *preview);
 
 #endif
