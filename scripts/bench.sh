@@ -54,6 +54,8 @@ long-writes   waits of short writes while another database runs a long one
     tests/bench/long_writes.py test-all quorate
 memory        write rates of a container with and without a 256 MB limit (needs root)
     tests/bench/memory.py test-long quorate tools
+neighbours    one user's latency beside another's flood, beside Valkey; the cost of counting by user
+    tests/bench/neighbours.py bench quorate
 ordered       pipelines in order across eight shards, beside order per shard
     tests/bench/ordered.py test-all quorate delay_relay
 overload      1 MiB writes, a million arguments and long pipelines
