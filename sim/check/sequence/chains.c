@@ -7,6 +7,7 @@
 struct sightings {
     uint32_t first_ended_stamp;
     uint32_t last_sent_stamp;
+    uint32_t preceding_token; /* In one of them, within the same value. */
 };
 
 /* Returns the next token of `text` from `*at` on, and moves `*at` past it; 0 at the end. Skips the
@@ -53,6 +54,20 @@ static bool is_idle_write(const struct chain_link *link)
             bytes_equal(link->reply, bytes_of_text("(nil)")));
 }
 
+/* Returns the answered repeat of a command without an answer; otherwise the command itself. */
+static const struct sequence_record *answer_to(const struct sequence *sequence,
+                                               const struct sequence_record *record)
+{
+    const struct sequence_record *end = sequence->records + sequence->count;
+    for (const struct sequence_record *later = record + 1;
+         record->id_slot != 0 && record->outcome != SEQUENCE_ANSWERED && later < end; later++) {
+        if (later->id_slot == record->id_slot && later->outcome == SEQUENCE_ANSWERED) {
+            return later;
+        }
+    }
+    return record;
+}
+
 static void add_link(struct chains *chains,
                      const struct sequence *sequence,
                      const struct sequence_record *record)
@@ -67,14 +82,17 @@ static void add_link(struct chains *chains,
     if (record->outcome == SEQUENCE_REFUSED || (!is_answered && !link.writes)) {
         return;
     }
-    if (record->reply_size > 0) {
+    const struct sequence_record *answer = answer_to(sequence, record);
+    if (answer->reply_size > 0) {
         link.reply =
-            bytes_of(buf_bytes(&sequence->replies).data + record->reply_from, record->reply_size);
+            bytes_of(buf_bytes(&sequence->replies).data + answer->reply_from, answer->reply_size);
     }
     for (uint32_t i = 0; i < record->command.step_count; i++) {
         add_step(chains, &link, &record->command.steps[i]);
     }
-    link.is_blind |= !is_answered;
+    link.has_repeats_reply = answer != record;
+    link.is_likely = link.has_repeats_reply && !link.is_blind;
+    link.is_blind |= !is_answered && !link.has_repeats_reply;
     if (is_idle_write(&link)) {
         link.writes = false;
         link.is_blind = false;
@@ -93,10 +111,18 @@ static void add_witnesses(struct chains *chains,
                           struct sightings *by_token)
 {
     const struct chain_link *link = &chains->all[witness.chain].links[witness.index];
-    size_t at = 0;
+    size_t at = link->has_repeats_reply ? link->reply.size : 0;
+    uint32_t previous = 0;
     for (uint32_t token = next_token(link->reply, &at); token != 0 && token <= token_count;
          token = next_token(link->reply, &at)) {
         struct sightings *seen = &by_token[token];
+        const bool is_adjacent =
+            previous != 0 && (link->record.command.step_count == 1 ||
+                              link->reply.data[at - SEQUENCE_TOKEN_SIZE - 1] == ';');
+        if (is_adjacent && seen->preceding_token == 0) {
+            seen->preceding_token = previous;
+        }
+        previous = token;
         seen->first_ended_stamp =
             (uint32_t)min_nonzero(seen->first_ended_stamp, link->record.ended_stamp);
         seen->last_sent_stamp = (uint32_t)max_u64(seen->last_sent_stamp, link->record.sent_stamp);
@@ -120,6 +146,10 @@ static void apply_sightings(struct chain_link *link, const struct sightings *by_
         const uint32_t stamp = by_token[step->token].first_ended_stamp;
         link->seen_until =
             (uint32_t)max_u64(link->seen_until, by_token[step->token].last_sent_stamp);
+        if (step->verb == STEP_APPEND && record->outcome != SEQUENCE_ANSWERED &&
+            record->command.step_count == 1) {
+            link->preceding_token = by_token[step->token].preceding_token;
+        }
         if (stamp == 0) {
             step->token = 0;
         } else if (record->id_slot == 0 || stamp < record->repeated_stamp) {
@@ -135,8 +165,12 @@ static void pass_deadlines_back(struct chain *chain)
         const struct chain_link *next = &chain->links[i - 1];
         struct chain_link *link = &chain->links[i - 2];
         link->deadline = next->deadline < link->deadline ? next->deadline : link->deadline;
-        link->is_likely = link->may_skip && next->record.outcome != SEQUENCE_ANSWERED &&
-                          (chain_link_is_required(next) || next->is_likely);
+        /* Whoever saw the next write would probably have seen an append to the same key. */
+        const bool is_missed = link->record.command.steps[0].verb == STEP_APPEND &&
+                               link->seen_until == 0 && link->keys == next->keys;
+        link->is_likely |= link->may_skip && !is_missed &&
+                           next->record.outcome != SEQUENCE_ANSWERED &&
+                           (chain_link_is_required(next) || next->is_likely);
     }
 }
 
@@ -173,6 +207,24 @@ void chains_deinit(struct chains *chains)
     heap_free(chains->all);
     heap_free(chains->first_witnesses);
     heap_free(chains->witnesses);
+}
+
+bool chains_see_later(const struct chains *chains,
+                      uint32_t chain,
+                      uint32_t index,
+                      const struct chain_link *write)
+{
+    const struct sequence_command *command = &write->record.command;
+    for (uint32_t i = 0; i < command->step_count; i++) {
+        for (uint32_t number = chains->first_witnesses[command->steps[i].token]; number != 0;
+             number = chains->witnesses[number - 1].next) {
+            const struct witness *witness = &chains->witnesses[number - 1];
+            if (witness->chain == chain && witness->index > index) {
+                return true;
+            }
+        }
+    }
+    return false;
 }
 
 bool chains_await_any(const struct chains *chains, const uint16_t *positions, struct bytes tokens)

@@ -20,10 +20,16 @@ struct chain_link {
     uint32_t keys;         /* A bit for each key that it reads or writes. */
     uint32_t cleared_keys; /* Those of them whose tokens it removes, whatever they are. */
     uint32_t seen_until;   /* When the last command was sent that has seen its tokens; 0 = none. */
-    bool writes;           /* False also if its reply shows that it has changed nothing. */
-    bool is_blind;         /* Its reply, if it has one, says little about the state. */
-    bool may_skip;         /* Its chain may go on without it. */
-    bool is_likely; /* It may be skipped, but a command in doubt right behind it has happened. */
+    /* For an append without a reply: the token that was seen right before its own; 0 = none. */
+    uint32_t preceding_token;
+    bool writes;   /* False also if its reply shows that it has changed nothing. */
+    bool is_blind; /* Its reply, if it has one, says little about the state. */
+    bool may_skip; /* Its chain may go on without it. */
+    /* It may be absent, but a command in doubt right behind it has happened, or `reply` tells where
+     * it belongs. */
+    bool is_likely;
+    /* It has no reply, and `reply` is that of its repeat, which it must give if it runs first. */
+    bool has_repeats_reply;
 };
 
 struct chain {
@@ -55,6 +61,12 @@ void chains_deinit(struct chains *chains);
 /* Whether a command that is still to come has seen one of `tokens`. `positions` has the index of
  * each chain's next command. */
 bool chains_await_any(const struct chains *chains, const uint16_t *positions, struct bytes tokens);
+
+/* Whether a command of the chain, after the one at `index`, has seen a token of `write`. */
+bool chains_see_later(const struct chains *chains,
+                      uint32_t chain,
+                      uint32_t index,
+                      const struct chain_link *write);
 
 /* Whether every sequence has this command. */
 static inline bool chain_link_is_required(const struct chain_link *link)

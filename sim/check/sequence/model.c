@@ -85,14 +85,31 @@ static void append_text(struct redis_model *model, uint32_t *value, struct bytes
     *value = number_of(model, buf_bytes(&model->scratch));
 }
 
-static void append_token(struct redis_model *model, uint32_t *value, uint32_t token)
+static struct bytes print_token(uint32_t token, uint8_t text[SEQUENCE_TOKEN_SIZE])
 {
-    uint8_t text[SEQUENCE_TOKEN_SIZE];
     text[SEQUENCE_TOKEN_SIZE - 1] = ';';
     for (size_t i = SEQUENCE_TOKEN_SIZE - 1; i > 0; i--, token /= 10) {
         text[i - 1] = (uint8_t)('0' + token % 10);
     }
-    append_text(model, value, bytes_of(text, sizeof text));
+    return bytes_of(text, SEQUENCE_TOKEN_SIZE);
+}
+
+static void append_token(struct redis_model *model, uint32_t *value, uint32_t token)
+{
+    uint8_t text[SEQUENCE_TOKEN_SIZE];
+    append_text(model, value, print_token(token, text));
+}
+
+bool redis_model_ends_with(const struct redis_model *model,
+                           const struct redis_state *state,
+                           uint32_t key,
+                           uint32_t token)
+{
+    uint8_t text[SEQUENCE_TOKEN_SIZE];
+    const struct bytes value = text_of(model, state->values[key]);
+    return value.size >= sizeof text &&
+           bytes_equal(bytes_of(value.data + value.size - sizeof text, sizeof text),
+                       print_token(token, text));
 }
 
 /* Returns the element, which lasts as long as the model; it is empty if the list is. */

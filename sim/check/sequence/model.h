@@ -33,6 +33,11 @@ struct redis_model {
 };
 
 void redis_model_deinit(struct redis_model *model);
+/* Whether the key's value ends with that token. */
+bool redis_model_ends_with(const struct redis_model *model,
+                           const struct redis_state *state,
+                           uint32_t key,
+                           uint32_t token);
 /* Runs the command on `state`. If `id_slot` is not 0, a second command with that slot only gets the
  * reply of the first. */
 void redis_model_run(struct redis_model *model,

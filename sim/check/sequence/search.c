@@ -7,6 +7,7 @@
  * - A write waits if it would spoil the state that another chain seems to need.
  * - A write in doubt that nobody has seen is a guess, and costs as much as going back by many
  *   commands. Otherwise each dead end would try all subsets of such writes.
+ * - A write against which later replies speak costs as much as a guess.
  * - A guess is made as late as possible: right before a command with which it shares a key.
  * None of them rules out a sequence.
  *
@@ -242,7 +243,7 @@ static bool try_next(struct search *search, const struct search_node *node, stru
     trial->guessed_chain = is_guess(link) ? next.chain + 1 : 0;
     search->run_count++;
     redis_model_run(&search->model, &trial->state, &link->record.command, link->record.id_slot);
-    return (link->record.outcome != SEQUENCE_ANSWERED ||
+    return ((link->record.outcome != SEQUENCE_ANSWERED && !link->has_repeats_reply) ||
             bytes_equal(buf_bytes(&search->model.reply), link->reply)) &&
            !chains_await_any(&search->chains, trial->positions, buf_bytes(&search->model.removed));
 }
@@ -257,7 +258,8 @@ static bool has_prior_claim(struct search *search,
     const struct chain *chain = &search->chains.all[number];
     bool is_first = true;
     for (uint32_t i = node->positions[number];
-         i < chain->count && chain_link_is_required(&chain->links[i]) &&
+         i < chain->count &&
+         (chain_link_is_required(&chain->links[i]) || chain->links[i].has_repeats_reply) &&
          chain->links[i].record.sent_stamp < write->deadline;
          i++) {
         const struct chain_link *link = &chain->links[i];
@@ -290,6 +292,31 @@ static bool seems_early(struct search *search,
     return false;
 }
 
+/* Whether later replies speak against placing the write now: it would not follow the token that was
+ * seen before its own, or another chain clears its key and then sees it. Only a move of a token
+ * could explain that. */
+static bool is_contradicted(const struct search *search,
+                            const struct search_node *node,
+                            struct candidate next)
+{
+    const struct chain_link *write = link_of(search, next);
+    for (uint32_t number = 0; number < search->chains.count && write->seen_until != 0; number++) {
+        const struct chain *chain = &search->chains.all[number];
+        for (uint32_t i = node->positions[number];
+             number != next.chain && i < chain->count && chain_link_is_required(&chain->links[i]) &&
+             chain->links[i].record.sent_stamp < write->deadline;
+             i++) {
+            if ((chain->links[i].cleared_keys & write->keys) == write->keys &&
+                chains_see_later(&search->chains, number, i, write)) {
+                return true;
+            }
+        }
+    }
+    return write->preceding_token != 0 &&
+           !redis_model_ends_with(&search->model, &node->state, write->record.command.steps[0].key,
+                                  write->preceding_token);
+}
+
 static bool is_next_read(const struct search *search,
                          const struct search_node *node,
                          struct candidate candidate)
@@ -313,7 +340,9 @@ static void expand(struct search *search, struct search_node *node, uint32_t sco
         if (!is_next_read(search, node, next) && try_next(search, node, next)) {
             const bool is_good =
                 !is_guess(link_of(search, next)) && !seems_early(search, node, next);
-            keep_trial(search, score + is_good);
+            const uint32_t cost =
+                is_contradicted(search, node, next) ? STAGE_COSTS[STAGE_GUESS] : 0;
+            keep_trial(search, score > cost ? score + is_good - cost : 0);
         }
     }
     if (++node->stage < STAGES) {
@@ -418,23 +447,31 @@ static enum result take_turn(struct search *search)
     return RESULT_OPEN;
 }
 
-/* Mostly the keys of a command at which the longest sequence is stuck. */
-static uint32_t draw_suspect_keys(struct search *search, struct prng *prng)
+/* Returns mostly the keys of a command at which the longest sequence is stuck. That command may
+ * have waited for long, so `*start` sometimes goes back to where its chain last moved. */
+static uint32_t draw_suspect_keys(struct search *search,
+                                  struct prng *prng,
+                                  const struct search_node **start)
 {
     find_candidates(search, search->furthest, STAGE_SURE);
     if (search->candidate_count == 0 || prng_chance(prng, 1, 8)) {
         return UINT32_MAX;
     }
-    return link_of(search, search->candidates[prng_below(prng, search->candidate_count)])->keys;
+    const struct candidate stuck = search->candidates[prng_below(prng, search->candidate_count)];
+    const bool goes_far = prng_chance(prng, 1, 3);
+    while (goes_far && (*start)->parent != NULL && (*start)->last_chain != stuck.chain) {
+        *start = (*start)->parent;
+    }
+    return link_of(search, stuck)->keys;
 }
 
 /* Makes `trial` the node before a recent write to suspect keys, which it mostly bars. */
 static void draw_start(struct search *search, struct prng *prng)
 {
-    const uint32_t keys = draw_suspect_keys(search, prng);
+    const struct search_node *start = search->furthest;
+    const uint32_t keys = draw_suspect_keys(search, prng, &start);
     const uint64_t writes_max = UINT64_C(4) << prng_below(prng, 5);
     uint64_t writes_left = prng_between(prng, 1, writes_max);
-    const struct search_node *start = search->furthest;
     uint32_t chain = 0;
     for (; writes_left > 0 && start->parent != NULL; start = start->parent) {
         chain = start->last_chain;
