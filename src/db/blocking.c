@@ -216,7 +216,7 @@ void blocking_take_last_ids(struct blocking *blocking, struct bytes reply)
 }
 
 struct request blocking_attempt(const struct blocking *blocking,
-                                uint32_t key,
+                                bool takes_first,
                                 struct bytes room[BLOCKING_ATTEMPT_WORDS])
 {
     struct request attempt = blocking->command;
@@ -225,7 +225,7 @@ struct request blocking_attempt(const struct blocking *blocking,
     attempt.level = op_writes(attempt.op) ? attempt.level : LEVEL_LINEARIZABLE;
     attempt.max_stale_ms = 0;
     const enum syntax syntax = form_of(attempt.op)->syntax;
-    if (key >= blocking->key_count || blocking->key_count == 1 || syntax == SYNTAX_STREAM) {
+    if (!takes_first || blocking->key_count == 1 || syntax == SYNTAX_STREAM) {
         return attempt;
     }
     size_t count = 0;
@@ -233,7 +233,7 @@ struct request blocking_attempt(const struct blocking *blocking,
         room[count++] = attempt.args[0];
         room[count++] = bytes_of_text("1");
     }
-    room[count++] = attempt.args[blocking->first_key + key];
+    room[count++] = attempt.args[blocking->first_key];
     for (size_t i = blocking->first_key + blocking->key_count; i < attempt.arg_count; i++) {
         Q_CHECK(count < BLOCKING_ATTEMPT_WORDS);
         room[count++] = attempt.args[i];

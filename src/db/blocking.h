@@ -74,10 +74,10 @@ bool blocking_needs_last_ids(const struct blocking *blocking);
 void blocking_take_last_ids(struct blocking *blocking, struct bytes reply);
 
 #define BLOCKING_ATTEMPT_WORDS 6
-/* Returns the non-blocking form of the command. A pop takes only from the key with index `key`,
- * unless that is WAIT_ALL_KEYS. The result may borrow `room`. */
+/* Returns the non-blocking form of the command. With `takes_first`, a pop takes only from its first
+ * key. The result may borrow `room`. */
 struct request blocking_attempt(const struct blocking *blocking,
-                                uint32_t key,
+                                bool takes_first,
                                 struct bytes room[BLOCKING_ATTEMPT_WORDS]);
 /* blocking_stream_read returns an XREAD of up to WAIT_STREAM_READ_MAX entries after `id`. The
  * result borrows `room`. */

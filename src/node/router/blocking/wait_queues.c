@@ -306,6 +306,21 @@ static void take_back_grant(struct wait_entry *entry)
     }
 }
 
+/* What the grant of a place covers: all keys, unless an earlier key has elements, which may be due
+ * to other waiters. */
+static uint32_t key_to_grant(struct router *router,
+                             struct replica *replica,
+                             const struct wait_place *place)
+{
+    const struct wait_entry *entry = place->entry;
+    const struct wait_place *earlier = entry->places;
+    while (earlier < place && supply_of(router, replica, earlier->queue, entry->idle_ms) <= 0) {
+        earlier++;
+    }
+    return earlier < place || place == entry->places ? (uint32_t)(place - entry->places)
+                                                     : WAIT_ALL_KEYS;
+}
+
 static void serve_queue(struct router *router, struct replica *replica, struct wait_queue *queue)
 {
     uint64_t idle_ms = queue->idle_min_ms;
@@ -335,7 +350,7 @@ static void serve_queue(struct router *router, struct replica *replica, struct w
             queue->awaited_count++;
         }
         Q_MARK(WAITER_WOKEN);
-        grant_place(replica, place, (uint32_t)(place - entry->places));
+        grant_place(replica, place, key_to_grant(router, replica, place));
     }
 }
 

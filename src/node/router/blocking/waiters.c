@@ -182,11 +182,13 @@ static void send_step(struct waiter *waiter, enum waiter_state state, struct req
     dispatch_submit(waiter->router, &waiter->step);
 }
 
+/* `key` is 0 or WAIT_ALL_KEYS: a pop may take from a later key only in the step that finds the
+ * earlier ones empty. */
 static void send_attempt(struct waiter *waiter, uint32_t key)
 {
     struct bytes room[BLOCKING_ATTEMPT_WORDS];
-    const uint32_t from = waiter->is_overdue ? WAIT_ALL_KEYS : key;
-    send_step(waiter, WAITER_TRYING, blocking_attempt(&waiter->blocking, from, room));
+    const bool takes_first = key == 0 && !waiter->is_overdue;
+    send_step(waiter, WAITER_TRYING, blocking_attempt(&waiter->blocking, takes_first, room));
 }
 
 static void locate_last_ids(struct waiter *waiter)
@@ -247,18 +249,19 @@ static bool pops_first_key(const struct waiter *waiter)
     return kind == WAIT_LIST || kind == WAIT_SORTED_SET;
 }
 
-/* The transaction that filled this key may also have filled an earlier key, in a shard that commits
- * later. So the earlier keys are read first, which waits for that commit. */
-static void use_grant(struct waiter *parent, size_t key)
+/* The attempt for a later key would take an element of an earlier one, which may be due to another
+ * waiter. So the earlier keys are read first. */
+static void use_grant(struct waiter *waiter, size_t key)
 {
-    if (key == 0 || parent->is_overdue || !pops_first_key(parent)) {
-        send_attempt(parent, (uint32_t)key);
+    if (key == 0 || key >= waiter->blocking.key_count || waiter->is_overdue ||
+        !pops_first_key(waiter)) {
+        send_attempt(waiter, key == 0 ? 0 : WAIT_ALL_KEYS);
         return;
     }
-    struct request read = parent->blocking.condition;
+    struct request read = waiter->blocking.condition;
     read.arg_count = 2 * key;
-    parent->is_looking = true;
-    send_step(parent, WAITER_TRYING, read);
+    waiter->is_looking = true;
+    send_step(waiter, WAITER_TRYING, read);
 }
 
 /* Starts an attempt for the first child that has a grant (such a child is TRYING). Returns true if
@@ -433,16 +436,14 @@ static void take_nothing(struct waiter *waiter)
 
 /* Handles the read of the earlier keys. An element there will be granted either to this waiter, or
  * to one that came before it. */
-static void take_look(struct waiter *parent, struct bytes reply)
+static void take_look(struct waiter *waiter, struct bytes reply)
 {
-    if (buf_size(&parent->last_reply) > 0) {
-        interrupt_pipeline(parent, buf_bytes(&parent->last_reply));
-    } else if (!condition_holds(reply)) {
-        send_attempt(parent, (uint32_t)(parent->granted - parent->children));
-    } else if (++parent->deferrals % DEFERRALS_MAX == 0) {
-        send_attempt(parent, WAIT_ALL_KEYS);
+    if (buf_size(&waiter->last_reply) > 0) {
+        interrupt_pipeline(waiter, buf_bytes(&waiter->last_reply));
+    } else if (!condition_holds(reply) || ++waiter->deferrals % DEFERRALS_MAX == 0) {
+        send_attempt(waiter, WAIT_ALL_KEYS);
     } else {
-        resume_waiting(parent);
+        resume_waiting(waiter);
     }
 }
 
@@ -556,7 +557,7 @@ void waiter_granted(struct waiter *waiter, uint32_t key)
             (void)take_next_grant(waiter->parent); /* Always finds a grant. */
         }
     } else if (waiter->state != WAITER_TRYING) {
-        send_attempt(waiter, key);
+        use_grant(waiter, key);
     }
 }
 

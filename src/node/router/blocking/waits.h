@@ -77,10 +77,10 @@ struct waiter {
     struct timer timer;
     enum waiter_state state;
     uint32_t blocked_children;
-    /* Grants that a parent has left unused because a key listed earlier in the command had an
+    /* Grants that it has left unused because a key listed earlier in the command had an
      * element. */
     uint8_t deferrals;
-    /* A parent is reading the keys that the command lists before the granted key. */
+    /* It is reading the keys that the command lists before the granted key. */
     bool is_looking;
     bool must_try_all; /* A parent has tried its first key, and must try all keys next. */
     bool is_new;       /* No leader has queued or granted it so far. */

@@ -238,7 +238,9 @@ TEST(another_type_fails_a_new_command_and_wakes_no_waiter)
     EXPECT(node_says(&world, leader, "SET a text", "OK"));
     EXPECT(node_says(&world, follower, "BLPOP a b 0", "WRONGTYPE"));
     EXPECT(waiter->count == 0);
-    EXPECT(node_says(&world, leader, "RPUSH b x", "1") && says(waiter, "b x"));
+    /* As in Redis 7.4, a command that is woken runs anew. */
+    EXPECT(node_says(&world, leader, "RPUSH b x", "1") && says(waiter, "WRONGTYPE"));
+    EXPECT(node_says(&world, leader, "LLEN b", "1"));
     close_all();
 }
 
@@ -693,4 +695,40 @@ TEST(a_pop_across_shards_loses_no_element_wherever_the_shards_stall)
     }
     EXPECT(waited_count > 0);
     close_all();
+}
+
+/* Both pushes precede the pop. On one server it could not take from "b" while "a" has an element.
+ */
+TEST(a_pop_takes_from_its_first_key_if_that_was_filled_after_the_grant)
+{
+    for (uint16_t shards = 1; shards <= 4; shards += 3) {
+        world_prepare(&world, 3);
+        root_open(&world);
+        if (shards > 1) {
+            reshard(shards);
+        }
+        size_t first_count = 0;
+        for (uint64_t ms = 0; ms < 24; ms++) {
+            const struct answer *waiter = block((node_id)(1 + ms % 3), "BLPOP a b 0");
+            world_run_for(&world, 100);
+            struct caller pusher = {.world = &world, .node = 1};
+            struct caller other = {.world = &world, .node = 1};
+            (void)caller_send(&pusher, "RPUSH b 1");
+            world_run_for(&world, ms / 3);
+            (void)caller_send(&other, "RPUSH a 2");
+            const struct answer *left = caller_send(&other, "LLEN b");
+            answer_wait(&world, left);
+            answer_wait(&world, waiter);
+            if (left->item.integer == 1) {
+                EXPECT(says(waiter, "a 2"));
+                first_count++;
+            }
+            EXPECT(node_says(&world, 1, "DEL a b", "1"));
+            caller_close(&pusher);
+            caller_close(&other);
+            caller_close(&callers[--caller_count]);
+        }
+        EXPECT(first_count > 0);
+        close_all();
+    }
 }
