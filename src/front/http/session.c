@@ -10,6 +10,7 @@
 #include "front/http/overflow.h"
 #include "front/request_level.h"
 #include "front/resp/commands/swap_gate.h"
+#include "front/session/failed_writes.h"
 #include "front/stats/metrics.h"
 #include "front/stats/slow_entries.h"
 
@@ -80,6 +81,10 @@ static void on_answer(struct node_request *request, struct bytes reply)
     struct http_session *http = request->owner;
     metrics_check(http->session->front->metrics, reply);
     end_write(http);
+    if (op_writes(request->request.op) && request->earlier_error == ERROR_NONE) {
+        (void)failed_writes_note(http->session, request->request.keyspace,
+                                 request->error); /* Nothing else is in flight. */
+    }
     http->answered(request, reply);
 }
 
@@ -91,6 +96,8 @@ void http_ask_node(struct http_session *http,
     http->node_request.done = on_answer;
     http->node_request.owner = http;
     http->node_request.pipeline = &http->session->pipeline;
+    http->node_request.earlier_error =
+        op_writes(http->node_request.request.op) ? http->session->write_error : ERROR_NONE;
     http->is_waiting = true;
     http->write_size = body_weight(http);
     http->session->front->share.writes += http->write_size;

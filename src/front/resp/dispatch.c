@@ -15,11 +15,13 @@
 #include "front/resp/commands/publish.h"
 #include "front/resp/commands/select.h"
 #include "front/resp/deferred.h"
+#include "front/resp/halt.h"
 #include "front/resp/handlers.h"
 #include "front/resp/observe.h"
 #include "front/resp/options.h"
 #include "front/resp/reply_queue.h"
 #include "front/resp/scripts/scripts.h"
+#include "front/session/failed_writes.h"
 #include "front/stats/metrics.h"
 #include "front/subcommand.h"
 #include "front/tracking/tracking.h"
@@ -124,6 +126,8 @@ Q_FLATTEN static void on_reply(struct node_request *request, struct bytes reply)
     resp_count_answered(slot, reply);
     if (op_writes(request->request.op) && !is_error(reply)) {
         written_note(&resp->written, resp->session->front->node->ctx, request, slot->level);
+    } else if (op_writes(request->request.op)) {
+        failed_writes_note_slot(slot);
     }
     resp->session->listener->forwarded += request->forwarded_to != NODE_NONE ? 1 : 0;
     const bool is_refused = !slot->is_silent && is_too_much(resp, request->request.op, reply);
@@ -191,21 +195,13 @@ static bool is_silent(const struct resp_session *resp)
     return resp->replies_off || resp->skip_this;
 }
 
-static void halt_on_error(struct resp_session *resp, struct bytes printed, uint64_t ticket)
-{
-    if (printed.size > 0 && printed.data[0] == '-') {
-        const struct bytes error = bytes_of(printed.data + 1, printed.size - 1);
-        pipeline_note_outcome_at(&resp->session->pipeline, reply_outcome_of_error(error), ticket);
-    }
-}
-
 /* Makes `printed` the reply of the command being served. `command` may be NULL. */
 Q_NOINLINE static void dispatch_answer(struct resp_session *resp,
                                        const struct command *command,
                                        struct bytes printed)
 {
     resp_count_printed(resp, command, 0, printed);
-    halt_on_error(resp, printed, resp->session->pipeline.last_ticket);
+    halt_on_error(resp, command, printed, resp->session->pipeline.last_ticket);
     const struct immediate_reply reply = reply_queue_begin(resp);
     buf_append(reply.out, printed);
     reply_queue_end(resp, reply, is_silent(resp));
@@ -397,6 +393,9 @@ static void submit_call(struct call *call,
     slot->node_request.owner = slot;
     slot->node_request.destination = call->destination;
     slot->node_request.pipeline = &resp->session->pipeline;
+    if (resp->session->write_error != ERROR_NONE && op_writes(call->request.op)) {
+        slot->node_request.earlier_error = resp->session->write_error;
+    }
     slot->node_request.may_skip_log =
         buf_size(&resp->session->input) == resp->command_size && !call->wants_meta;
     slot->node_request.token = resp_causal_token(resp);
@@ -476,7 +475,7 @@ void resp_task_ended(struct resp_task *task, struct bytes printed)
     slow_task_answered(slot);
     isolation_note_reply(resp, printed);
     if ((slot->command->flags & COMMAND_WRITE) != 0) {
-        halt_on_error(resp, printed, 0);
+        halt_on_error(resp, slot->command, printed, 0);
     }
     if (!slot->is_silent) {
         buf_append(slot_reply(slot), printed);
@@ -488,21 +487,6 @@ void resp_task_ended(struct resp_task *task, struct bytes printed)
     session_wake(resp->session);
 }
 
-/* After an error has halted the pipeline (CLIENT ON-ERROR), the router refuses its requests. Tasks
- * bypass the router, so they are checked here. Returns false after printing the error. */
-static bool passes_halt(struct call *call)
-{
-    const struct pipeline *pipeline = &call->resp->session->pipeline;
-    if (!pipeline->is_halted || call->resp->transaction.is_open ||
-        ((call_row(call)->flags & COMMAND_WRITE) == 0 &&
-         !key_spec_has_keys(&call_row(call)->keys))) {
-        return true;
-    }
-    resp_print_error_format(call->out, error_prefix(pipeline_halt_error(pipeline)),
-                            PIPELINE_HALTED_TEXT);
-    return false;
-}
-
 Q_NOINLINE static void serve_by_task(struct call *call)
 {
     struct resp_session *resp = call->resp;
@@ -511,7 +495,7 @@ Q_NOINLINE static void serve_by_task(struct call *call)
     struct resp_task *task = NULL;
     const bool is_keyless = call->command->id == CMD_INFO || call->command->id == CMD_CLIENT ||
                             strcmp(call->command->group, "pubsub") == 0;
-    if (call_arity_fits(call) && passes_halt(call) && (is_keyless || call_find_keyspace(call))) {
+    if (call_arity_fits(call) && halt_lets_pass(call) && (is_keyless || call_find_keyspace(call))) {
         task = call_start(call)(call);
     }
     if (task == NULL) {

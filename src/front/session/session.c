@@ -14,7 +14,7 @@
 #include "front/resp/reply_queue.h"
 #include "front/resp/scripts/script_caches.h"
 #include "front/resp/session.h"
-#include "front/session/session_private.h"
+#include "front/session/failed_writes.h"
 #include "front/tracking/tracking.h"
 #include "node/context/causal.h"
 #include "node/control/health/local_status.h"
@@ -193,9 +193,12 @@ static void process(struct session *session)
 void session_input_added(struct session *session, size_t size)
 {
     Q_CHECK(!session->is_reading);
+    session->heard_at_ms = front_now_ms(session->front);
+    if (session->write_error != ERROR_NONE) {
+        failed_writes_note_input(session);
+    }
     buf_added(&session->input, size);
     session->meter.counts[USAGE_INPUT_BYTES] += size;
-    session->heard_at_ms = session->front->env->monotonic_ms(session->front->env->context);
     session->is_reading = true;
     process(session);
     session->is_reading = false;

@@ -34,6 +34,9 @@ struct session {
     bool has_ended;    /* The client has closed its side. */
     bool is_gone;      /* The socket is broken, so replies are discarded. */
     bool ends_long_polls;
+    /* The error for the writes behind one that has failed, and when it did (failed_writes.h). */
+    enum error_code write_error;
+    uint64_t write_failed_ms;
     struct list long_polls;   /* Feeds; borrowed (front/http/long_poll.h). */
     const struct buf *output; /* Owned and written by the protocol: see reply_queue.h for RESP. */
     /* Owned. */

@@ -97,7 +97,9 @@ void requests_begin_turn(struct router *router)
 
 void router_submit(struct router *router, struct node_request *request)
 {
-    if (request->blocked == NULL || !request_may_wait(&request->request)) {
+    if (request->earlier_error != ERROR_NONE) {
+        request_refuse_unsubmitted(request, request->earlier_error, PIPELINE_FAILED_WRITE_TEXT);
+    } else if (request->blocked == NULL || !request_may_wait(&request->request)) {
         dispatch_submit(router, request);
     } else if (dispatch_admit(router, request)) {
         blocking_submit(router, request);

@@ -11,6 +11,7 @@
 #include "front/http/keys/options.h"
 #include "front/resp/reply_queue.h"
 #include "front/resp/session.h"
+#include "front/session/failed_writes.h"
 #include "wire/resp_reply.h"
 
 #include <stdio.h>
@@ -299,6 +300,7 @@ static void finish_commands(struct commands *commands)
         print_error(&commands->body, bytes_of_text(error));
     }
     buf_append_text(&commands->body, "]}\n");
+    failed_writes_pass_on(commands->inner, http->session);
     http_task_ended(http);
     http_answer(http, 200, buf_bytes(&commands->body));
     abandon(&commands->task);
@@ -335,7 +337,7 @@ static void start_commands(struct http_session *http,
                            struct bytes input,
                            const struct translation *translation)
 {
-    const struct session *outer = http->session;
+    struct session *outer = http->session;
     struct commands *commands = heap_alloc(sizeof *commands);
     *commands = (struct commands){.task = {.abandon = abandon, .advance = advance},
                                   .http = http,
@@ -351,6 +353,7 @@ static void start_commands(struct http_session *http,
     commands->inner = inner;
     session_set_listener(inner, &commands->listener);
     inner->meter.is_inner = true;
+    failed_writes_pass_on(outer, inner);
     inner->login.user = outer->login.user;
     inner->login.proof = outer->login.proof;
     inner->resp->keyspace = keyspace->id;

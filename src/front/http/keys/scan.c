@@ -316,6 +316,7 @@ static void request_page(struct scan *scan)
     scan->ask = (struct node_request){.request = request,
                                       .timeout_ms = scan->ask.timeout_ms,
                                       .token = scan->ask.token,
+                                      .pipeline = scan->ask.pipeline,
                                       .done = on_reply,
                                       .owner = scan};
     http_timer_start(scan->http, &scan->timer, &scan->ask);
@@ -456,6 +457,7 @@ void http_scan_read(struct http_session *http, const struct http_words *words)
         note_order(scan);
         scan->cursor = cursor_of_key(scan, buf_bytes(&scan->after));
     }
+    scan->ask.pipeline = &http->session->pipeline;
     scan->request.op = OP_SCAN;
     scan->request.level = scan->ask.request.level;
     scan->request.max_stale_ms = scan->ask.request.max_stale_ms;

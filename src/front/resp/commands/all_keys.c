@@ -213,6 +213,7 @@ static void ask_once(struct key_walk *walk)
                               .lists_all = walk->lists_all && walk->cursor == 0,
                               .slots = walk->slots,
                               .token = walk->token,
+                              .pipeline = &walk->base.slot->resp->session->pipeline,
                               .done = on_page,
                               .owner = walk};
     buf_clear(&walk->answer);

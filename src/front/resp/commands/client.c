@@ -151,6 +151,7 @@ void answer_client_on_error(struct call *call)
         return;
     }
     pipeline_resume(&call->resp->session->pipeline, on_error);
+    call->resp->session->write_error = ERROR_NONE;
     resp_print_ok(call->out);
 }
 

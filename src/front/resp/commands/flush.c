@@ -74,6 +74,9 @@ static void submit_request(struct flushing *flushing, struct request request)
                               .is_of_restore = flushing->is_of_restore,
                               .done = on_answer,
                               .owner = flushing};
+    if (request.op == flush_op()) {
+        flushing->request.pipeline = &flushing->base.slot->resp->session->pipeline;
+    }
     flushing->is_asking = true;
     router_submit(flushing->node->router, &flushing->request);
     flushing->is_asking = false;

@@ -33,7 +33,10 @@ struct node_request {
      * during the call. */
     void (*done)(struct node_request *request, struct bytes reply);
     enum error_code error; /* Out: that of the reply, which need not be searched for it. */
-    void *owner;           /* In: for the caller. */
+    /* In, also while in flight: a write before this one in its pipeline has failed, so this one is
+     * refused with that error instead of making a further attempt. */
+    enum error_code earlier_error;
+    void *owner; /* In: for the caller. */
     /* In: the caller has just submitted another request, whose reading of the clock also serves for
      * this request's deadline. */
     bool shares_clock;

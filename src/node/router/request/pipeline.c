@@ -4,16 +4,31 @@
 #include "base/os/heap.h"
 #include "node/router/request/requests.h"
 
-void pipeline_deinit(struct pipeline *pipeline)
+static void cancel_barrier(struct pipeline *pipeline)
 {
-    Q_CHECK(pipeline->queued_count == 0);
     if (pipeline->barrier != NULL) {
         router_cancel(pipeline->barrier->owner, pipeline->barrier);
         heap_free(pipeline->barrier);
+        pipeline->barrier = NULL;
     }
+}
+
+void pipeline_deinit(struct pipeline *pipeline)
+{
+    Q_CHECK(pipeline->queued_count == 0);
+    cancel_barrier(pipeline);
     buf_deinit(&pipeline->doubts);
     heap_free(pipeline->raft_writes);
     *pipeline = (struct pipeline){0};
+}
+
+void pipeline_pass_doubts(struct pipeline *from, struct pipeline *to)
+{
+    cancel_barrier(from);
+    buf_append(&to->doubts, buf_bytes(&from->doubts));
+    buf_clear(&from->doubts);
+    to->has_had_doubt |= from->has_had_doubt;
+    to->is_stuck |= from->is_stuck;
 }
 
 void pipeline_note_outcome_at(struct pipeline *pipeline,

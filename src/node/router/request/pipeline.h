@@ -53,6 +53,7 @@ enum on_error {
 
 #define PIPELINE_LATE_TEXT                                                                         \
     "an earlier command of this connection did not end in time; nothing was done"
+#define PIPELINE_FAILED_WRITE_TEXT "an earlier write of this pipeline failed; nothing was done"
 #define PIPELINE_HALTED_TEXT                                                                       \
     "an earlier command of this connection failed; nothing was done. Send CLIENT ON-ERROR HALT "   \
     "or STRICT again, then repeat the commands in order"
@@ -142,6 +143,14 @@ static inline bool pipeline_spans_shards(const struct pipeline *pipeline,
                                                     : keyspace->order == CLUSTER_ORDER_FULL;
 }
 
+/* The same for a Raft keyspace only. `keyspace` may be NULL. */
+static inline bool pipeline_spans_raft_shards(const struct pipeline *pipeline,
+                                              const struct cluster_keyspace *keyspace)
+{
+    return keyspace != NULL && keyspace->engine == CLUSTER_ENGINE_RAFT &&
+           pipeline_spans_shards(pipeline, keyspace);
+}
+
 static inline bool pipeline_halts(const struct pipeline *pipeline,
                                   const struct pipeline_place *place)
 {
@@ -150,6 +159,9 @@ static inline bool pipeline_halts(const struct pipeline *pipeline,
 
 /* Releases what the pipeline owns. None of its connection's requests may be in flight. */
 void pipeline_deinit(struct pipeline *pipeline);
+/* Makes `to` the heir of the writes in doubt of `from`, for a connection that goes on in another
+ * pipeline. `from` may have no request in flight, and `to` no write in doubt. */
+void pipeline_pass_doubts(struct pipeline *from, struct pipeline *to);
 /* Records that a command of the connection was refused or has an unknown outcome, in the node or in
  * the front end. This may halt the pipeline. */
 void pipeline_note_outcome(struct pipeline *pipeline, enum reply_outcome outcome);

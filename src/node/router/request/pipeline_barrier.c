@@ -82,8 +82,7 @@ Q_NOINLINE void barrier_note_doubt(const struct node_context *ctx,
     /* A barrier that is under way may have overtaken this write. */
     const bool is_known = last.group == doubt.group && attempt_id_equal(last.attempt, attempt) &&
                           (request->pipeline->barrier == NULL || buf_size(doubts) > sizeof last);
-    if (keyspace != NULL && keyspace->engine == CLUSTER_ENGINE_RAFT && !is_known &&
-        pipeline_spans_shards(request->pipeline, keyspace)) {
+    if (!is_known && pipeline_spans_raft_shards(request->pipeline, keyspace)) {
         buf_append(doubts, bytes_of(&doubt, sizeof doubt));
     }
 }

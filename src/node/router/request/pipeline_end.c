@@ -97,7 +97,8 @@ struct node_request *lanes_successor(const struct node_request *request)
     } else if (place->is_queued && next == NULL && pipeline->only_lane == place->lane) {
         next = lanes_backlog_first(pipeline);
     }
-    const bool is_free = next != NULL && next->state == REQUEST_HELD && next->order.carrier == 0;
+    const bool is_free = next != NULL && next->state == REQUEST_HELD && next->order.carrier == 0 &&
+                         next->earlier_error == ERROR_NONE;
     return is_free && !pipeline_halts(pipeline, &next->order) && buf_size(&pipeline->doubts) == 0
                ? next
                : NULL;

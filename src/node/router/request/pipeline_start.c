@@ -108,6 +108,10 @@ static bool may_start(struct router *router, struct node_request *request, bool 
         refuse_halted(router, request);
         return false;
     }
+    if (request->earlier_error != ERROR_NONE) {
+        request_refuse(router, request, request->earlier_error, PIPELINE_FAILED_WRITE_TEXT);
+        return false;
+    }
     if (is_head ? !barrier_holds_up(request) && !awaits_announcement(request)
                 : can_follow && may_follow(router, request)) {
         return true;
@@ -216,6 +220,19 @@ static bool may_gather(const struct node_context *ctx, const struct node_request
            keyspace_has_several_shards(node_keyspace(ctx, request->request.keyspace));
 }
 
+/* A read of a whole shard takes no lane, except to wait for the barrier behind a write in doubt. */
+static bool takes_lane(const struct node_context *ctx, const struct node_request *request)
+{
+    const enum op op = request->request.op;
+    if (!op_has(op, COMMAND_OF_SHARD | COMMAND_UNORDERED)) {
+        return true;
+    }
+    return buf_size(&request->pipeline->doubts) > 0 &&
+           !op_has(op, COMMAND_UNORDERED | COMMAND_POLLS) &&
+           pipeline_spans_raft_shards(request->pipeline,
+                                      node_keyspace(ctx, request->request.keyspace));
+}
+
 bool lanes_enter(struct router *router, struct node_request *request)
 {
     struct pipeline *pipeline = request->pipeline;
@@ -227,8 +244,7 @@ bool lanes_enter(struct router *router, struct node_request *request)
         pipeline->window = WINDOW_MAX;
         list_init(&pipeline->backlog);
     }
-    if (request->order.is_exempt ||
-        op_has(request->request.op, COMMAND_OF_SHARD | COMMAND_UNORDERED)) {
+    if (request->order.is_exempt || !takes_lane(router->ctx, request)) {
         return true;
     }
     request->order = (struct pipeline_place){.ticket = ++pipeline->last_ticket};

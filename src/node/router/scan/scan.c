@@ -305,6 +305,7 @@ static void ask_group(struct scan *scan)
                                        .done = part_done,
                                        .owner = scan,
                                        .token = whole->token,
+                                       .pipeline = whole->pipeline,
                                        .is_guarded = whole->is_guarded,
                                        .is_part = scan->ask_count > 0};
     struct request *request = &part->base.request;

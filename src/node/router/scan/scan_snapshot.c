@@ -155,6 +155,7 @@ static void ask_shards(struct scan_snapshot *snapshot, const struct node_request
         part->barrier = (struct node_request){.request = barrier,
                                               .timeout_ms = like->timeout_ms,
                                               .token = like->token,
+                                              .pipeline = like->pipeline,
                                               .is_guarded = true,
                                               .done = on_barrier,
                                               .owner = snapshot};

@@ -1,6 +1,7 @@
 /* front/resp/session: order of effects, order of replies, limits and ends of a conversation.
  */
 #include "base/os/heap.h"
+#include "front/resp/session.h"
 #include "front/session/session_private.h"
 #include "harness/test.h"
 #include "unit/front/fake_node.h"
@@ -505,4 +506,62 @@ TEST(writes_with_many_elements_wait_in_the_connection_and_not_in_the_log)
     EXPECT(bench->node.submitted == 100);
     buf_deinit(&pipeline);
     bench_free(bench);
+}
+
+static void fail_request(struct bench *bench, size_t index, const char *prefix)
+{
+    struct buf reply = {0};
+    reply_error(&reply, prefix, "no");
+    fake_answer(&bench->node, index, &reply);
+    buf_deinit(&reply);
+}
+
+static enum error_code earlier_error_of(const struct bench *bench, size_t index)
+{
+    REQUIRE(index < bench->node.submitted);
+    return bench->node.requests[index].request->earlier_error;
+}
+
+TEST(a_write_that_fails_for_a_passing_reason_stops_the_writes_behind_it_until_the_input_runs_dry)
+{
+    struct bench *bench = bench_new(SESSION_RESP);
+    bench->session->resp->replies[RUN_READS].size = 0; /* All commands may be in flight. */
+    bench_send(bench, "set a 1\r\nset b 1\r\nget c\r\nset d 1\r\nset e");
+    fail_request(bench, 1, "BUSY");
+    bench_send(bench, " 1\r\nget f\r\n");
+    bench_send(bench, "set g 1\r\n");
+    static const enum error_code EXPECTED[] = {ERROR_NONE, ERROR_BUSY, ERROR_BUSY, ERROR_NONE,
+                                               ERROR_NONE};
+    for (size_t i = 0; i < 5; i++) {
+        EXPECT(earlier_error_of(bench, 2 + i) == EXPECTED[i]);
+    }
+    EXPECT(earlier_error_of(bench, 0) == ERROR_NONE);
+    bench_free(bench);
+}
+
+TEST(a_lasting_error_a_failed_read_and_order_per_shard_stop_no_write)
+{
+    static const char *const CASES[][2] = {{"set a 1\r\nset b 1\r\n", "OOM"},
+                                           {"get a\r\nset b 1\r\n", "CLUSTERDOWN"},
+                                           {"set a 1\r\nset b 1\r\n", "CLUSTERDOWN"}};
+    for (size_t i = 0; i < 3; i++) {
+        struct bench *bench = bench_new(SESSION_RESP);
+        bench->session->pipeline.orders_by_shard = i == 2;
+        bench_send(bench, CASES[i][0]);
+        fail_request(bench, 0, CASES[i][1]);
+        EXPECT(earlier_error_of(bench, 1) == ERROR_NONE);
+        bench_free(bench);
+    }
+}
+
+TEST(flushes_and_listings_wait_for_the_writes_in_doubt_of_their_connection)
+{
+    static const char *const COMMANDS[] = {"flushdb\r\n", "flushall\r\n", "keys *\r\n"};
+    for (size_t i = 0; i < 3; i++) {
+        struct bench *bench = bench_new(SESSION_RESP);
+        bench_send(bench, COMMANDS[i]);
+        REQUIRE(bench->node.submitted == 1);
+        EXPECT(bench->node.requests[0].request->pipeline == &bench->session->pipeline);
+        bench_free(bench);
+    }
 }

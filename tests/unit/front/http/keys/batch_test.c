@@ -349,3 +349,19 @@ TEST(an_atomic_batch_is_for_one_slot_and_an_order_of_writes)
     EXPECT(bench->node.submitted == 0 && answered(bench, 400, "\"error\":\"needs_raft\""));
     bench_free(bench);
 }
+
+TEST(a_list_of_commands_takes_over_the_writes_in_doubt_of_its_connection_and_gives_them_back)
+{
+    struct bench *bench = bench_new(SESSION_HTTP);
+    struct buf *doubts = &bench->session->pipeline.doubts;
+    buf_append_text(doubts, "before");
+    post(bench, "/v1/cluster/keyspaces/default/commands", "", "[[\"SET\",\"k\",\"v\"]]");
+    REQUIRE(bench->node.submitted == 1);
+    struct buf *inner = &bench->node.requests[0].request->pipeline->doubts;
+    EXPECT(is(buf_bytes(inner), "before"));
+    buf_append_text(inner, ", after");
+    fake_answer_status(&bench->node, 0, "OK");
+    session_resume(bench->session);
+    EXPECT(is(buf_bytes(doubts), "before, after"));
+    bench_free(bench);
+}
