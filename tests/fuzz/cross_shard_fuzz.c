@@ -1,5 +1,6 @@
 /* Fuzz: the messages of transactions across shards. What decodes is encoded to the same bytes. */
 #include "base/check.h"
+#include "base/varint.h"
 #include "db/collection/page_export.h"
 #include "db/cross_shard/messages.h"
 
@@ -20,7 +21,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         buf_clear(&out);
         for (r = reader_of(set.changes); reader_left(&r) > 0;) {
             if (set.flags == WRITES_COMMANDS) {
-                buf_append_sized(&out, read_sized(&r));
+                const struct bytes command = command_list_next(&r);
+                uint8_t length[VARINT_SIZE_MAX];
+                buf_append(&out,
+                           bytes_of(length, (size_t)(varint_put(length, command.size) - length)));
+                buf_append(&out, command);
             } else {
                 const struct key_change change = key_change_read(&r);
                 key_change_write(&out, &change);

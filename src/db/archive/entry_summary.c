@@ -85,7 +85,11 @@ size_t entry_step_count(struct bytes payload, struct bytes *scratch)
     struct attempt_id attempt;
     struct write_set set;
     if (request_has_commands(&request, &attempt) && write_set_read(request.args[1], &set)) {
-        return max_u64(count_sized(reader_of(set.changes)), 1);
+        size_t commands = 0;
+        for (struct reader r = reader_of(set.changes); reader_left(&r) > 0; commands++) {
+            (void)command_list_next(&r);
+        }
+        return max_u64(commands, 1);
     }
     const size_t count = request.op == OP_EXEC      ? transaction_command_count(&request)
                          : request.op == OP_EFFECTS ? effects_count(&request)

@@ -1,5 +1,6 @@
 #include "db/cross_shard/messages.h"
 
+#include "base/varint.h"
 #include "core/cluster/slot.h"
 #include "db/collection/page.h"
 #include "db/machine/notify.h"
@@ -128,12 +129,30 @@ static bool ids_are_sound(struct bytes ids)
     return !r.failed;
 }
 
+void command_list_add(struct buf *out, const struct request *command)
+{
+    const size_t size = request_encoded_size(command);
+    struct writer w = writer_of(buf_reserve(out, VARINT_SIZE_MAX + size), VARINT_SIZE_MAX + size);
+    write_varint(&w, size);
+    request_encode(command, &w);
+    buf_added(out, writer_size(&w));
+}
+
+struct bytes command_list_next(struct reader *r)
+{
+    return read_bytes(r, read_varint(r));
+}
+
 void write_set_write(struct buf *out, const struct write_set *set)
 {
     if (set->flags == 0 && set->changes.size == 0 && set->ids.size == 0 && set->events.size == 0) {
         return;
     }
     buf_append_uint(out, set->flags, 1);
+    if (set->flags == WRITES_COMMANDS) {
+        buf_append(out, set->changes);
+        return;
+    }
     buf_append_uint(out, set->expiry_held_ms, 8);
     buf_append_sized(out, set->changes);
     buf_append_sized(out, set->ids);
@@ -146,9 +165,11 @@ void write_set_write(struct buf *out, const struct write_set *set)
 bool write_set_read(struct bytes in, struct write_set *out_set)
 {
     struct reader r = reader_of(in);
-    struct write_set set = {0};
-    if (in.size > 0) {
-        set.flags = read_u8(&r);
+    struct write_set set = {.flags = in.size > 0 ? read_u8(&r) : 0};
+    const bool has_commands = set.flags == WRITES_COMMANDS;
+    if (has_commands) {
+        set.changes = read_bytes(&r, reader_left(&r));
+    } else if (in.size > 0) {
         set.expiry_held_ms = read_u64(&r);
         set.changes = read_sized(&r);
         set.ids = read_sized(&r);
@@ -158,9 +179,8 @@ bool write_set_read(struct bytes in, struct write_set *out_set)
         set.messages = read_sized(&r);
     }
     struct reader changes = reader_of(set.changes);
-    const bool has_commands = set.flags == WRITES_COMMANDS;
     while (has_commands && !changes.failed && reader_left(&changes) > 0) {
-        (void)read_sized(&changes);
+        changes.failed = command_list_next(&changes).size == 0;
     }
     while (!changes.failed && reader_left(&changes) > 0) {
         const struct key_change change = key_change_read(&changes);

@@ -105,7 +105,7 @@ enum {
     WRITES_FLUSH = 1,
     WRITES_SET_HOLD = 2,
     WRITES_PUBLISH = 4,
-    WRITES_COMMANDS = 8 /* Alone: `changes` has encoded requests, each with a size u32. */
+    WRITES_COMMANDS = 8 /* Alone: `changes` is a list of commands. */
 };
 
 /* What a transaction does to one key. */
@@ -162,6 +162,9 @@ void shard_state_write(struct buf *out, const struct shard_state *state);
 struct shard_state shard_state_read(struct reader *r);
 void key_change_write(struct buf *out, const struct key_change *change);
 struct key_change key_change_read(struct reader *r);
+/* A list of commands has encoded requests, each behind its size as a varint. */
+void command_list_add(struct buf *out, const struct request *command);
+struct bytes command_list_next(struct reader *r);
 void write_set_write(struct buf *out, const struct write_set *set);
 /* Returns false unless all of `in` is well formed. An empty `in` is a set without writes. */
 bool write_set_read(struct bytes in, struct write_set *out_set);

@@ -6,6 +6,7 @@
 #include "db/cross_shard/participant.h"
 #include "db/cross_shard/workspace_group.h"
 #include "db/cross_shard/workspace_private.h"
+#include "db/fingerprint.h"
 #include "db/transaction.h"
 
 /* The arguments of the enclosing DECIDE_COMMANDS. */
@@ -37,7 +38,7 @@ bool request_has_short_reply(const struct request *request)
 /* Returns false for anything but a write of named keys. */
 static bool read_command(struct machine *machine, struct reader *r, struct request *out)
 {
-    const struct bytes encoded = read_sized(r);
+    const struct bytes encoded = command_list_next(r);
     /* An argument takes a byte at least, so this size bounds their number. */
     return encoded.size <= REQUEST_ARGS_MAX - OUTER_ARGS &&
            request_decode(encoded, out, machine->args + OUTER_ARGS) == Q_OK && op_writes(out->op) &&
@@ -75,6 +76,8 @@ int shard_commands_apply(struct machine *machine, struct bytes commands, struct 
         struct request command;
         if (read_command(machine, &r, &command)) {
             machine->follows_version_4 = command.follows_version_4;
+            command.fingerprint =
+                command.request_id.size > 0 ? request_fingerprint(&command, NULL) : 0;
             err = command.request_id.size == 0 ? machine_operate(machine, &command, reply)
                                                : ids_apply_once(machine, &command, reply);
         } else {
@@ -205,25 +208,19 @@ void workspace_init_commands(struct workspace *workspace, bool locks_home)
         busiest = workspace_key_of(workspace, request_first_key(&request));
     }
     struct workspace_shard *home = busiest->shard;
-    for (size_t i = 1; i < workspace->shard_count; i++) {
-        workspace->shards[i] =
-            workspace->shards[i] == home ? workspace->shards[0] : workspace->shards[i];
-    }
-    workspace->shards[0] = home;
+    workspace_make_home(workspace, home);
     home->skips_lock = !locks_home;
     home->is_loaded = !locks_home;
     home->first_missing = locks_home ? home->keys : NULL;
 }
 
+/* Most commands are logged twice, so they leave out what the shard does not need or can compute. */
 static void append_command(struct buf *out, struct request request)
 {
     request.origin = (struct request_origin){0};
     request.token = bytes_of(NULL, 0);
-    const size_t size = request_encoded_size(&request);
-    buf_append_uint(out, size, 4);
-    struct writer w = writer_of(buf_reserve(out, size), size);
-    request_encode(&request, &w);
-    buf_added(out, size);
+    request.fingerprint = 0;
+    command_list_add(out, &request);
 }
 
 enum run_result workspace_deal_commands(struct workspace *workspace)
@@ -238,6 +235,10 @@ enum run_result workspace_deal_commands(struct workspace *workspace)
             append_command(&workspace_shard_of(workspace, member->shard)->changes,
                            workspace_request(workspace));
         }
+    }
+    /* Without a lock, only its commands show that a reshard is not about to remove the home. */
+    if (workspace->shards[0]->skips_lock && buf_size(&workspace->shards[0]->changes) == 0) {
+        return RUN_IS_STALE;
     }
     size_t size = 0;
     for (size_t i = 0; i < workspace->shard_count; i++) {

@@ -164,6 +164,15 @@ struct workspace_shard *workspace_shard_of(struct workspace *workspace, group_id
     return shard;
 }
 
+void workspace_make_home(struct workspace *workspace, struct workspace_shard *home)
+{
+    for (size_t i = 1; i < workspace->shard_count; i++) {
+        workspace->shards[i] =
+            workspace->shards[i] == home ? workspace->shards[0] : workspace->shards[i];
+    }
+    workspace->shards[0] = home;
+}
+
 static struct workspace_key *add_key(struct workspace *workspace, struct bytes name, group_id group)
 {
     if (workspace->key_count == workspace->key_capacity) {

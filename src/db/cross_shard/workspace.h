@@ -157,6 +157,8 @@ struct bytes workspace_destination_name(const struct workspace *workspace);
 void workspace_add_destination(struct workspace *workspace, struct bytes name, group_id group);
 /* Returns the shard's part, adding it if it is new. The pointer stays valid. */
 struct workspace_shard *workspace_shard_of(struct workspace *workspace, group_id group);
+/* Makes one of the shards the first, which decides. */
+void workspace_make_home(struct workspace *workspace, struct workspace_shard *home);
 
 /* Appends the list of the shard's keys that are not loaded. */
 void workspace_missing_keys(const struct workspace_shard *shard, struct buf *out);

@@ -277,7 +277,7 @@ static int encode_sets(struct workspace *workspace, struct write_set set)
         if (shard->is_hidden && (set.flags & WRITES_FLUSH) != 0) {
             own.flags &= (uint8_t) ~(WRITES_FLUSH | WRITES_SET_HOLD);
         } else if (shard->is_foreign) {
-            own.flags &= WRITES_FLUSH;
+            own.flags &= WRITES_FLUSH | WRITES_PUBLISH;
         }
         buf_clear(&shard->writes);
         write_set_write(&shard->writes, &own);

@@ -52,13 +52,26 @@ static const struct lock_owner *writer_of_outcome(const struct replay_shard *sha
     return holder_of(shard, id, read_u64(&r));
 }
 
+/* Whether the entry may commit its attempt. A late copy does not, and may name shards that are long
+ * gone. A DECIDE_COMMANDS with stamp 0 needs no lock. */
+static bool is_open_decision(const struct replay_shard *home, const struct request *decide)
+{
+    struct reader r = reader_of(decide->args[0]);
+    const struct attempt_id id = attempt_id_read(&r);
+    if (decide->op == OP_DECIDE || read_u64(&r) != 0) {
+        return writer_of_outcome(home, decide) != NULL;
+    }
+    return lock_owner_find(&home->machine, id) == NULL &&
+           id.number > home->machine.meta.layout.aborted_to;
+}
+
 /* Waiting for each shard's last grant also covers the transaction's staged pages of writes, because
  * the coordinator renews its locks after them. */
 static bool may_decide(const struct replay *replay,
                        const struct replay_shard *home,
                        const struct request *decide)
 {
-    if (decide->op == OP_DECIDE && writer_of_outcome(home, decide) == NULL) {
+    if (!is_open_decision(home, decide)) {
         return true;
     }
     struct delivery_iterator iterator = delivery_iterator_of(decide->args[2]);

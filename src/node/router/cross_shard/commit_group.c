@@ -9,7 +9,6 @@
 #include "db/reply_outcome.h"
 #include "node/router/cross_shard/grouping_private.h"
 
-#define GROUP_BYTES_MAX ((size_t)1024 * 1024)
 /* A group holds up the next one for at most HOLD_MS_MAX, and at most 1/HOLD_PART of its own
  * remaining time. */
 #define HOLD_MS_MAX 500
@@ -367,9 +366,10 @@ static void fill_group(struct commit_group *group)
 }
 
 /* Sets up the members' shared workspace. The group's writes get the causal dependencies of all
- * members. */
-static void share_workspace(struct commit_group *group, struct token *token)
+ * members. Returns whether an unfinished restore must refuse some member. */
+static bool share_workspace(struct commit_group *group, struct token *token)
 {
+    bool is_guarded = false;
     struct workspace_group *shared = &group->shared;
     shared->members = heap_alloc(group->count * sizeof *shared->members);
     for (struct list *link = group->members.next; link != &group->members; link = link->next) {
@@ -386,7 +386,9 @@ static void share_workspace(struct commit_group *group, struct token *token)
             token_merge(token, own);
             token->is_bound |= own->is_bound;
         }
+        is_guarded |= member->order.is_guarded;
     }
+    return is_guarded;
 }
 
 void commit_group_start(struct grouping *grouping, struct member_queue *queue)
@@ -427,7 +429,7 @@ void commit_group_start(struct grouping *grouping, struct member_queue *queue)
                                       .owner = group};
     struct token token = {0};
     if (group->count > 1) {
-        share_workspace(group, &token);
+        order.is_guarded = share_workspace(group, &token);
         order.group = &group->shared;
         order.request_id = bytes_of(NULL, 0);
         order.token = &token;

@@ -14,6 +14,7 @@
 /* A larger request gains little from a group. */
 #define MEMBER_SIZE_MAX   ((size_t)128 * 1024)
 #define GROUP_MEMBERS_MAX 512
+#define GROUP_BYTES_MAX   ((size_t)1024 * 1024)
 
 struct grouping;
 struct member;

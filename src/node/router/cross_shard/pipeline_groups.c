@@ -18,8 +18,6 @@
 #define STREAK_MAX 16
 /* A group enters a cache in one step, so it must stay below this fraction of the quota. */
 #define QUOTA_PARTS 32
-/* From this quota on, the largest group does. */
-#define AMPLE_QUOTA ((uint64_t)QUOTA_PARTS << 20)
 
 bool request_shows_version(const struct node_request *request)
 {
@@ -52,7 +50,7 @@ static bool is_small_for_quota(const struct node_context *ctx, const struct node
 {
     const struct cluster_keyspace *keyspace = node_keyspace(ctx, request->request.keyspace);
     return keyspace == NULL || keyspace->eviction == EVICTION_NONE ||
-           keyspace->quota >= AMPLE_QUOTA ||
+           keyspace->quota / QUOTA_PARTS >= GROUP_BYTES_MAX ||
            request->body_size <= keyspace->quota / QUOTA_PARTS / GROUP_MEMBERS_MAX;
 }
 

@@ -64,6 +64,11 @@ static void add_shards_of(struct coordination *transaction, keyspace_id id)
         struct workspace_shard *shard = workspace_shard_of(&transaction->workspace, group);
         shard->is_hidden = slots != NULL && !slot_set_counts_shard(slots, placement, group);
         shard->is_foreign = id != transaction->order.keyspace;
+        /* The decision must outlive a drop of any database, and database 0 cannot be dropped. */
+        if (transaction->order.flushes_all && host->keyspace(host->context, id)->number == 0 &&
+            transaction->workspace.shards[0]->is_foreign != shard->is_foreign) {
+            workspace_make_home(&transaction->workspace, shard);
+        }
     }
 }
 

@@ -268,10 +268,7 @@ static void write_commands(struct buf *out)
                                        {.op = OP_RPUSH, .args = args + 3, .arg_count = 2}};
     struct buf changes = {0};
     for (size_t i = 0; i < 3; i++) {
-        uint8_t room[64];
-        struct writer w = writer_of(room, sizeof room);
-        request_encode(&commands[i], &w);
-        buf_append_sized(&changes, bytes_of(room, writer_size(&w)));
+        command_list_add(&changes, &commands[i]);
     }
     write_set_write(out,
                     &(struct write_set){.flags = WRITES_COMMANDS, .changes = buf_bytes(&changes)});

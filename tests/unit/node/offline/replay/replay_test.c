@@ -173,6 +173,26 @@ TEST(a_transaction_is_whole_wherever_the_logs_end)
     heap_free(logs);
 }
 
+TEST(a_late_decision_of_an_aborted_group_does_not_wait_for_a_shard_that_is_gone)
+{
+    struct logs *logs = logs_new(NULL, 0);
+    struct buf head = {0};
+    struct buf list = {0};
+    attempt_id_write(&head, ATTEMPT);
+    append(logs, 1, 10, (struct request){.op = OP_ABORT, ARGS(buf_bytes(&head))});
+    buf_append_uint(&head, 0, 8);
+    buf_append_uint(&list, 1, 8);
+    delivery_write(&list, &(struct delivery){.group = GROUPS, .stamp = hlc_from_ms(5)});
+    append(logs, 1, 11,
+           (struct request){.op = OP_DECIDE_COMMANDS,
+                            ARGS(buf_bytes(&head), T(""), buf_bytes(&list))});
+    set(logs, 1, 12, "k", "x");
+    EXPECT(gives(logs, REPLAY_ALL_TIMES, "x"));
+    buf_deinit(&head);
+    buf_deinit(&list);
+    heap_free(logs);
+}
+
 TEST(a_transaction_is_whole_whichever_clock_is_ahead)
 {
     struct logs *logs = transaction_logs(10, 500);

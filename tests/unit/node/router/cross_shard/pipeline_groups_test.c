@@ -372,6 +372,38 @@ TEST(replies_survive_a_commit_that_recovery_has_delivered)
     close_all();
 }
 
+/* Only "a" is in the home, and its caller leaves while the group waits for a lock. */
+TEST(a_home_whose_commands_were_cancelled_does_not_decide_without_a_lock)
+{
+    open_three_shards();
+    send_all("INCR b; INCR c; INCR {b}x; INCR {c}x; INCR a; INCR a");
+    keep_first(OP_ACQUIRE);
+    const raft_index before = entries_in("a");
+    struct router *router = world.places[caller.node].node->router;
+    router_cancel(router, &caller.answers[5].request);
+    router_cancel(router, &caller.answers[4].request);
+    deliver_kept();
+    EXPECT(answer_says(&world, &caller.answers[3], "1"));
+    const struct replica *home =
+        groups_replica(world.places[node_of("a")].node->groups, shard_of("a"));
+    for (raft_index i = before + 1; i <= entries_in("a"); i++) {
+        EXPECT(request_peek_op(raft_log_at(&home->raft.log, i)->payload) != OP_DECIDE_COMMANDS);
+    }
+    EXPECT(node_says(&world, 1, "MGET a b c", "0 1 1"));
+    close_all();
+}
+
+TEST(a_write_behind_a_failed_one_is_refused_and_joins_no_group)
+{
+    open_three_shards();
+    send_all(COUNTING "; GET a");
+    caller.answers[4].request.earlier_error = ERROR_BUSY;
+    caller.answers[5].request.earlier_error = ERROR_BUSY;
+    EXPECT(replies_are("1; 1; 2; 1; BUSY; BUSY; 2"));
+    EXPECT(node_says(&world, 1, "MGET a b c", "2 1 1"));
+    close_all();
+}
+
 /* ---- reads ---- */
 
 TEST(reads_of_several_shards_take_one_round)
@@ -434,5 +466,22 @@ TEST(a_connection_is_given_up_when_a_write_in_doubt_keeps_it_from_other_shards)
     EXPECT(replies_are("0; 1; OUTCOMEUNKNOWN; CLUSTERDOWN"));
     world_run_for(&world, 100);
     EXPECT(caller.pipeline.is_stuck && node_says(&world, caller.node, "INCR c", "1"));
+    close_all();
+}
+
+TEST(a_write_in_doubt_does_not_land_after_a_count_of_all_keys)
+{
+    open_three_shards();
+    send_all("MSET {a}new 1 {b}new 1");
+    keep_first(OP_DECIDE);
+    isolate(&world, node_of("a"), true);
+    EXPECT(replies_are("OUTCOMEUNKNOWN"));
+    isolate(&world, node_of("a"), false);
+    world_run_for(&world, 3000);
+    EXPECT(buf_size(&caller.pipeline.doubts) > 0);
+    EXPECT(answer_says(&world, caller_submit(&caller, (struct request){.op = OP_DBSIZE}), "3"));
+    EXPECT(buf_size(&caller.pipeline.doubts) == 0);
+    deliver_kept();
+    EXPECT(node_says(&world, 1, "EXISTS {a}new {b}new", "0"));
     close_all();
 }

@@ -1,4 +1,5 @@
 /* Transactions that span keyspaces: MOVE and FLUSHALL. */
+#include "core/cluster/restore_mark.h"
 #include "db/keys/slot_set.h"
 #include "db/types/key/flush.h"
 #include "node/router/cross_shard/pause.h"
@@ -68,6 +69,21 @@ TEST(flushall_empties_all_shards_or_none_whenever_its_coordinator_crashes)
     world_close(&world);
 }
 
+TEST(flushall_is_decided_in_the_database_that_cannot_be_dropped)
+{
+    open_databases(&world, 3, 2);
+    (void)run_in(&world, 0, OP_MSET, PAIRS);
+    struct answer flush = {.request.flushes_all = true};
+    ask_in(&world, 3, &flush,
+           (struct request){.op = flush_op(), .keyspace = database(&world, 1)->id}, "");
+    EXPECT(answer_says(&world, &flush, "OK") && run_in(&world, 0, OP_EXISTS, LETTERS) == 0);
+    /* Recovery asks the home, which no drop may take away. */
+    EXPECT(cluster_map_shard(root_map(&world), flush.request.decided_in)->keyspace ==
+           database(&world, 0)->id);
+    answer_deinit(&flush);
+    world_close(&world);
+}
+
 static void ignore_done(struct write_pause *pause)
 {
     (void)pause;
@@ -89,6 +105,35 @@ TEST(flushall_covers_a_database_that_was_created_while_it_waited)
     EXPECT(answer_says(&world, &flush, "OK"));
     EXPECT(run_in(&world, 2, OP_EXISTS, "a") == 0);
     answer_deinit(&flush);
+    world_close(&world);
+}
+
+/* The second and the third write queue behind the first, and then form a group. */
+TEST(a_client_does_not_pass_the_mark_of_a_restore_in_a_group_with_that_restore)
+{
+    open_databases(&world, 3, 2);
+    struct router *router = world.places[1].node->router;
+    struct write_pause pause = {.done = ignore_done};
+    node_pause_begin(router, &pause, database(&world, 1)->id, 4000);
+    world_run_for(&world, 100);
+    struct answer writes[3] = {{.request.is_of_restore = true}, {.request.is_of_restore = true}};
+    for (size_t i = 0; i < 3; i++) {
+        ask_in(&world, 2, &writes[i],
+               (struct request){.op = OP_MSET, .keyspace = database(&world, 1)->id}, PAIRS);
+        world_run_for(&world, 5);
+    }
+    struct cluster_command alter = {.kind = CLUSTER_COMMAND_ALTER,
+                                    .made_for = database(&world, 1)->changed,
+                                    .keyspace = *database(&world, 1)};
+    REQUIRE(cluster_name_set(&alter.keyspace.name,
+                             bytes_of_text(RESTORE_MARK_PREFIX "0123456789abcdef")) == Q_OK);
+    REQUIRE(root_change(&world, 1, &alter) == Q_OK);
+    world_run_for(&world, 100);
+    node_pause_cancel(router, &pause);
+    for (size_t i = 0; i < 3; i++) {
+        EXPECT(answer_says(&world, &writes[i], i < 2 ? "OK" : "LOADING"));
+        answer_deinit(&writes[i]);
+    }
     world_close(&world);
 }
 
