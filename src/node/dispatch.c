@@ -103,15 +103,15 @@ static bool note_peer(struct node *node, node_id from, const struct peer_header 
 
 static void receive_raft(struct groups *groups,
                          node_id from,
-                         enum peer_message_type type,
+                         const struct peer_header *header,
                          struct reader *r)
 {
     group_id group = 0;
     struct bytes message;
-    while (peer_raft_next(r, type, &group, &message)) {
+    while (peer_raft_next(r, header->type, &group, &message)) {
         struct replica *replica = groups_replica(groups, group);
         if (replica != NULL) {
-            replica_receive(replica, from, message);
+            replica_receive(replica, from, header->map_version, message);
         }
     }
 }
@@ -208,7 +208,7 @@ static void receive_by_type(struct node *node,
     case PEER_HANDOVER_ANSWER: return; /* Handled by receive_handover. */
     case PEER_VERSION: return;         /* Handled by upgrade_admits. */
     case PEER_RAFT:
-    case PEER_RAFT_BATCH: receive_raft(node->groups, from, header->type, r); return;
+    case PEER_RAFT_BATCH: receive_raft(node->groups, from, header, r); return;
     case PEER_RESUME: rollback_driver_receive_question(node->groups, from, header, r); return;
     case PEER_RESUME_ANSWER: rollback_driver_receive_answer(node->groups, from, r); return;
     case PEER_FORWARD:

@@ -434,13 +434,6 @@ node_id node_ask_outdated(struct control *control, uint64_t version, uint64_t *a
     return NODE_NONE;
 }
 
-node_id node_outdated_leader(const struct control *control, uint64_t version)
-{
-    (void)control;
-    (void)version;
-    return NODE_NONE;
-}
-
 void node_load(const struct node *node, struct node_load *out_load)
 {
     (void)node;

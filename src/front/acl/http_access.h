@@ -37,7 +37,7 @@ bool http_access_has_key(struct http_session *http, enum op op, struct bytes key
 /* Checks that the user may run `command` on all keys that begin with the query's `prefix`. */
 bool http_access_has_prefix(struct http_session *http, const char *command);
 /* Call when the session's user has lost permissions. Cancels the request in progress, unless it
- * administers the cluster, and closes its connection. */
+ * changes a user or begins a backup, and closes its connection. */
 void http_access_revoke(struct http_session *http);
 
 #endif

@@ -2,6 +2,7 @@
 
 #include "base/err.h"
 #include "base/os/heap.h"
+#include "front/acl/revocation.h"
 #include "front/acl/rules.h"
 #include "front/acl/selectors.h"
 #include "node/control/health/local_status.h"
@@ -13,7 +14,7 @@
 #define HASHES_MAX ((size_t)2 * USER_PASSWORDS_MAX)
 /* Limit on retries after another change came first. */
 #define TRIES_MAX 64
-/* How long a change of an existing user waits for a node that leads no Raft shard. */
+/* How long a change of an existing user waits for all nodes, before it asks the shards. */
 #define SILENT_WAIT_MS 1000
 
 enum stage {
@@ -58,12 +59,14 @@ struct user_change {
     uint64_t made_for;
     uint64_t until_ms;    /* Deadline of the wait for a map. */
     uint64_t asked_at_ms; /* When the other nodes were last asked for their maps' versions. */
+    struct revocation revocation;
 };
 
 static void decide_change(struct user_change *change);
 
 static void release(struct user_change *change)
 {
+    revocation_cancel(&change->revocation, change->directory->front->node);
     list_remove(&change->link);
     buf_deinit(&change->memory);
     buf_deinit(&change->actor);
@@ -356,18 +359,33 @@ static void advance_committed(struct user_change *change)
     }
 }
 
-/* Returns a node that could still serve requests with the old rights, or NODE_NONE. */
-static node_id find_outdated_node(struct user_change *change)
+/* Whether no node can serve Raft writes or linearizable reads with the old rights. If one may, gets
+ * the shard that is waited for, or 0. */
+static bool is_enforced(struct user_change *change, bool has_map, group_id *out_waiting)
 {
-    if (!change->may_revoke || change->next_name + 1 < (change->deletes ? change->word_count : 0)) {
-        return NODE_NONE;
+    struct node *node = change->directory->front->node;
+    if (!change->may_revoke || change->next_name + 1 < (change->deletes ? change->word_count : 0) ||
+        node_ask_outdated(node->control, change->proposal.version, &change->asked_at_ms) ==
+            NODE_NONE) {
+        return true;
     }
-    struct control *control = change->directory->front->node->control;
-    const uint64_t now_ms = directory_now_ms(change->directory);
-    const node_id any = node_ask_outdated(control, change->proposal.version, &change->asked_at_ms);
-    return any == NODE_NONE || now_ms + MAP_CHANGE_MS_MAX < change->until_ms + SILENT_WAIT_MS
-               ? any
-               : node_outdated_leader(control, change->proposal.version);
+    const uint64_t waited_ms =
+        directory_now_ms(change->directory) + MAP_CHANGE_MS_MAX - change->until_ms;
+    if (!has_map || waited_ms < SILENT_WAIT_MS) {
+        return false;
+    }
+    *out_waiting = revocation_advance(&change->revocation, node);
+    return *out_waiting == 0;
+}
+
+static void end_unconfirmed(struct user_change *change, group_id waiting)
+{
+    char text[CLUSTER_ANSWER_TEXT_MAX];
+    (void)snprintf(text, sizeof text,
+                   "the change is stored, but shard %u has not confirmed it, and may still be "
+                   "served with the old rights: start its nodes, and repeat the command",
+                   waiting);
+    end_change(change, Q_EUNKNOWN, text);
 }
 
 static void advance_change(struct user_change *change)
@@ -376,17 +394,13 @@ static void advance_change(struct user_change *change)
     const struct cluster_map *map = node_map(directory->front->node->ctx);
     const bool is_late = directory_now_ms(directory) >= change->until_ms;
     if (change->stage == STAGE_COMMITTED) {
-        const node_id outdated = find_outdated_node(change);
-        if (outdated != NODE_NONE && is_late) {
-            char text[CLUSTER_ANSWER_TEXT_MAX];
-            (void)snprintf(text, sizeof text,
-                           "the change is stored, but node %u has not confirmed it, and may still "
-                           "serve its shards with the old rights",
-                           outdated);
-            end_change(change, Q_EUNKNOWN, text);
-        } else if (outdated == NODE_NONE &&
-                   (is_late || (map != NULL && map->version >= change->proposal.version))) {
+        const bool has_map = map != NULL && map->version >= change->proposal.version;
+        group_id waiting = 0;
+        const bool is_safe = is_enforced(change, has_map, &waiting);
+        if (is_safe && (has_map || (is_late && !change->may_revoke))) {
             advance_committed(change);
+        } else if (is_late) {
+            end_unconfirmed(change, waiting);
         }
     } else if (is_late || change->stale_count == TRIES_MAX) {
         end_change(change, Q_EUNAVAILABLE, change->proposal.text);

@@ -5,9 +5,8 @@
  * not changed. If another change came first, this is repeated with the newer map. A change
  * completes when this node's directory has it, so the client's next command sees it.
  *
- * A change of an existing user also waits until every node has it, or after a while every leader of
- * a Raft shard. Those send back what other nodes forward under older users (forwarding.c), and such
- * a node cancels the requests that have lost their rights before it forwards any again.
+ * A change of an existing user also waits until every node has it, or after a while until every
+ * Raft shard enforces it (revocation.h).
  */
 #ifndef Q_FRONT_ACL_USER_CHANGE_H
 #define Q_FRONT_ACL_USER_CHANGE_H

@@ -11,6 +11,8 @@ from harness import (QUORATE, Error, Resp, Serve, case, contains, encode, equal,
 WAIT_S = 60
 HTTP_WRITE = (b"PUT /v1/default/mark HTTP/1.1\r\nAuthorization: Basic Zm9ybWVyOmFueQ==\r\n"
               b"Host: localhost\r\nContent-Length: 1\r\n\r\n1")
+HTTP_DROP = (b"DELETE /v1/cluster/keyspaces/kept HTTP/1.1\r\nAuthorization: Basic Zm9ybWVyOmFueQ==\r\n"
+             b"Host: localhost\r\n\r\n")
 nodes = Serve(3, options=["--shards", "2"])
 
 
@@ -88,6 +90,26 @@ def stalled_leader():
     check_stalled_node(3, "DELUSER", "former")
 
 
+@case("a node that has stalled drops no keyspace for a deleted administrator")
+def administration():
+    lead_at(1)
+    equal(tool("keyspace", "create", "kept")[0], 0)
+    with Resp(nodes.resp(1), WAIT_S) as admin, Resp(nodes.http(3), WAIT_S) as client:
+        must(admin, "ACL", "SETUSER", "former", "reset", "on", "nopass", "~*", "+@all")
+        client.send(HTTP_WRITE.replace(b"mark", b"login"))
+        contains(read_all(client).decode(), "HTTP/1.1 200")
+        nodes.processes[3].send_signal(signal.SIGSTOP)
+        try:
+            must(admin, "ACL", "DELUSER", "former")
+            client.send(HTTP_DROP)
+        finally:
+            nodes.processes[3].send_signal(signal.SIGCONT)
+        answer = read_all(client)
+        expect(not answer or b"HTTP/1.1 401" in answer, answer)
+        must(admin, "ACL", "SETUSER", "later")
+    contains(tool("keyspace", "list")[1], "kept")
+
+
 @case("a command in flight that is still allowed survives the loss of another right")
 def still_allowed():
     lead_at(1)
@@ -110,7 +132,7 @@ def unconfirmed():
     wait_until(lambda: http_get(nodes.http(3), "/readyz/single")[0] == 200, WAIT_S, "it serves")
     with Resp(nodes.resp(1), WAIT_S) as admin:
         nodes.processes[3].kill()
-        contains(str(admin.command("ACL", "DELUSER", "former")), "node 3 has not confirmed it")
+        contains(str(admin.command("ACL", "DELUSER", "former")), "has not confirmed it")
         equal(admin.ok("ACL", "GETUSER", "former"), None)
 
 

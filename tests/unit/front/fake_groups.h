@@ -156,13 +156,6 @@ node_id node_ask_outdated(struct control *control, uint64_t version, uint64_t *a
     return NODE_NONE;
 }
 
-node_id node_outdated_leader(const struct control *control, uint64_t version)
-{
-    (void)control;
-    (void)version;
-    return NODE_NONE;
-}
-
 bool node_sees_majority(const struct control *control)
 {
     const struct fake_node *node = fake_of(control);

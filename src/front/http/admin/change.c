@@ -17,7 +17,7 @@ static void abandon(struct http_task *task)
 struct http_change *http_change_new(struct http_session *http, enum http_change_kind kind)
 {
     struct http_change *change = heap_alloc(sizeof *change);
-    change->task = (struct http_task){.abandon = abandon, .outlasts_revocation = true};
+    change->task = (struct http_task){.abandon = abandon};
     change->http = http;
     change->kind = kind;
     return change;

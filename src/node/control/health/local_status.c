@@ -94,12 +94,6 @@ node_id node_group_leader(const struct control *control, group_id group)
     return trusts_notice ? route->announced : route->hint;
 }
 
-static bool is_outdated(const struct control *control, node_id id, uint64_t version)
-{
-    const struct peer *peer = links_peer(control->links, id);
-    return peer != NULL && peer->map_version < version;
-}
-
 node_id node_ask_outdated(struct control *control, uint64_t version, uint64_t *asked_at_ms)
 {
     node_id outdated = NODE_NONE;
@@ -112,27 +106,6 @@ node_id node_ask_outdated(struct control *control, uint64_t version, uint64_t *a
     }
     *asked_at_ms = control->ctx->now_ms;
     return outdated;
-}
-
-node_id node_outdated_leader(const struct control *control, uint64_t version)
-{
-    const struct cluster_map *map = control->ctx->view.map;
-    for (size_t i = 0; i < map->shard_count; i++) {
-        const struct cluster_shard *shard = &map->shards[i];
-        const node_id leader = node_group_leader(control, shard->group);
-        if (cluster_shard_is_leaderless(map, shard)) {
-            continue;
-        }
-        if (is_outdated(control, leader, version)) {
-            return leader;
-        }
-        for (size_t j = 0; leader == NODE_NONE && j < shard->replicas.count; j++) {
-            if (is_outdated(control, shard->replicas.nodes[j], version)) {
-                return shard->replicas.nodes[j];
-            }
-        }
-    }
-    return NODE_NONE;
 }
 
 bool node_group_lag(const struct control *control, size_t place, node_id member, uint64_t *out_lag)

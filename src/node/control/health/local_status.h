@@ -40,8 +40,6 @@ node_id node_group_leader(const struct control *control, group_id group);
 /* Returns a peer that has not shown a map of `version` or later, or NODE_NONE. It pings those that
  * have been heard since *asked_at_ms, which starts at 0, and updates that time. */
 node_id node_ask_outdated(struct control *control, uint64_t version, uint64_t *asked_at_ms);
-/* Returns such a peer that may lead a Raft shard, or NODE_NONE. */
-node_id node_outdated_leader(const struct control *control, uint64_t version);
 /* Gives the number of entries by which `member` trails this node's log, for the group at index
  * `place` of node_group_at. Entries that the member has stored but not applied count too, if that
  * backlog makes it unfit to lead (follower_position). Returns false if this node does not lead the

@@ -19,8 +19,11 @@ struct replica *replica_new(struct groups *groups, group_id group);
 void replica_free(struct replica *replica);
 
 /* messages.c */
-/* Passes the body of a RAFT message, after its group, to Raft. */
-void replica_receive(struct replica *replica, node_id from, struct bytes body);
+/* Passes the body of a RAFT message, after its group, to Raft. `map_version` is the sender's. */
+void replica_receive(struct replica *replica,
+                     node_id from,
+                     uint64_t map_version,
+                     struct bytes body);
 
 /* effects.c */
 /* Advances Raft's clock. */

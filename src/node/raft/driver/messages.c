@@ -98,6 +98,19 @@ static bool is_welcome_while_installing(enum raft_message_kind kind)
     return kind == RAFT_MSG_HEARTBEAT || kind == RAFT_MSG_VOTE || kind == RAFT_MSG_PRE_VOTE;
 }
 
+/* For a sender that lacks the last change of users, and would serve the old rights as leader
+ * (front/acl/revocation.h). It gets no vote, confirms no read, and does not count towards a change
+ * of voters. Returns false if the message must be dropped. */
+static bool limit_outdated_sender(const struct raft *raft, struct raft_message *message)
+{
+    if (message->kind == RAFT_MSG_HEARTBEAT_REPLY) {
+        message->context = 0;
+    }
+    return message->kind != RAFT_MSG_PRE_VOTE && message->kind != RAFT_MSG_VOTE &&
+           (message->kind != RAFT_MSG_APPEND_REPLY ||
+            !raft_configuration_is_joint(&raft->configuration));
+}
+
 /* Room for the entries of one message. */
 struct entry_room {
     struct raft_entry *entries;
@@ -108,6 +121,7 @@ struct entry_room {
 /* Returns false, having done nothing, if the message needs more room. */
 static bool receive_in(struct replica *replica,
                        node_id from,
+                       uint64_t map_version,
                        struct bytes body,
                        struct entry_room room)
 {
@@ -121,6 +135,10 @@ static bool receive_in(struct replica *replica,
     const bool wanted = err == Q_OK && message.from == from && message.to == groups->ctx->self;
     if (wanted) {
         rollback_driver_note_message(replica, from, &message);
+    }
+    if (wanted && map_version < groups->ctx->view.map->users_changed &&
+        !limit_outdated_sender(&replica->raft, &message)) {
+        return true;
     }
     if (wanted && message.entry_count > 0 &&
         (log_is_behind(groups->ctx) ||
@@ -166,17 +184,18 @@ static bool receive_in(struct replica *replica,
     return true;
 }
 
-void replica_receive(struct replica *replica, node_id from, struct bytes body)
+void replica_receive(struct replica *replica, node_id from, uint64_t map_version, struct bytes body)
 {
     struct raft_entry entries[STACK_ENTRIES_MAX];
     struct payload *blocks[STACK_ENTRIES_MAX];
-    if (receive_in(replica, from, body, (struct entry_room){entries, blocks, STACK_ENTRIES_MAX})) {
+    if (receive_in(replica, from, map_version, body,
+                   (struct entry_room){entries, blocks, STACK_ENTRIES_MAX})) {
         return;
     }
     const size_t count = raft_message_entry_count(body);
     const struct entry_room room = {heap_alloc_raw(count * sizeof(struct raft_entry)),
                                     heap_alloc_raw(count * sizeof(struct payload *)), count};
-    const bool fits = receive_in(replica, from, body, room);
+    const bool fits = receive_in(replica, from, map_version, body, room);
     Q_CHECK(fits);
     heap_free(room.blocks);
     heap_free(room.entries);

@@ -127,8 +127,15 @@ static bool has_outdated_users(const struct router *router,
                                const struct request *request,
                                uint64_t map_version)
 {
-    return map_version < router->ctx->view.map->users_changed && group != CLUSTER_GROUP_ROOT &&
+    return map_version < router->ctx->view.map->users_changed &&
+           (group != CLUSTER_GROUP_ROOT || request->op == OP_MAP_CHANGE) &&
            !op_has(request->op, COMMAND_OF_REPLICA) && !group_is_leaderless(router->groups, group);
+}
+
+/* Whether the request asks for a change of users that this node lacks (front/acl/revocation.h). */
+static bool needs_newer_users(const struct router *router, const struct request *request)
+{
+    return request->op == OP_NOTHING && (uint64_t)request->b > router->ctx->view.map->version;
 }
 
 /* ---- the asking side ---- */
@@ -754,6 +761,7 @@ struct node_request *forward_receive(struct router *router,
          restore_guard_outdates(router, group, header->map_version)) ||
         request_decode(body, &remote->base.request, router->ctx->args) != Q_OK ||
         has_outdated_users(router, group, &remote->base.request, header->map_version) ||
+        needs_newer_users(router, &remote->base.request) ||
         (remote->is_ordered && must_wait_at_origin(router, remote, body.size))) {
         answer_without_request(router, remote, body);
         heap_free(remote);
