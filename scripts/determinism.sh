@@ -17,6 +17,7 @@ cd "$(dirname "$0")/.."
 #   base/os/pages, cpu_clock   memory; the CPU time of a thread
 #   base/os/fiber              a second stack
 #   store/os_files, rocks/     the real disk and engine: the simulator brings its own
+#   net/peer/secret            OpenSSL, of which the simulator uses no random numbers
 #   sim/main, arguments        the command line
 #   sim/run/campaign, attempt,
 #   sim/crash/campaign         worker processes and the time a campaign may take
@@ -24,7 +25,7 @@ cd "$(dirname "$0")/.."
 #   sim/run/seeds_file             reads tests/seeds.txt
 #   sim/audit/heap_count             counts the heap for a bound; no hash depends on it
 outside='base/os/(heap|heap_try|log|clock|pages|cpu_clock|fiber)'
-outside+='|store/os_files|store/rocks/[a-z0-9_]+'
+outside+='|net/peer/secret|store/os_files|store/rocks/[a-z0-9_]+'
 outside+='|sim/(main|run/(arguments|campaign|attempt|shrink|seeds_file)|crash/campaign)'
 outside+='|sim/audit/heap_count'
 
@@ -42,6 +43,8 @@ allowed+='|strtod|sqrt|fmin|fmax|__errno_location'
 allowed+='|lzf_decompress'
 # Base64 and hexadecimal digits, which depend on their input alone.
 allowed+='|EVP_(En|De)codeBlock|sodium_bin2hex'
+# The primitives of the peers' greeting, which do too. secret_draw is not among them.
+allowed+='|secret_(equal|mac|public_key|agree|seal|open)'
 # The lock of the write-back cache, which one thread always gets.
 allowed+='|pthread_mutex_(lock|unlock)'
 # Compression of snapshots.
@@ -104,7 +107,7 @@ judge() {
 # The compilation database names the objects of today; objects of sources long gone may lie about.
 judge_preset() {
     local database=build/$1/compile_commands.json objects=()
-    local rooms='q_(base|core|wire|store|db|node|front|simlib)|llhttp'
+    local rooms='q_(base|core|wire|store|db|node|front|greeting|gate|simlib)|llhttp'
     [ ! -f "$database" ] || mapfile -t objects < <(
         grep -oE " -o CMakeFiles/($rooms)\.dir/[^ ]*\.o" "$database" |
             sed "s|^ -o |build/$1/|" | grep -vE "/($outside)\.c\.o$" | sort

@@ -44,7 +44,8 @@ ROOMS = {
                "tls/", "wire/"],
     "server": ["base/", "core/", "wire/", "store/", "db/", "node/", "front/", "net/", "cli/",
                "server/", "tls/"],
-    "sim": ["base/", "core/", "wire/", "store/", "db/", "node/", "front/", "sim/"],
+    "sim": ["base/", "core/", "wire/", "store/", "db/", "node/", "front/", "sim/",
+            "net/peer/greeting.h", "server/gate/", "server/threads/password_worker.h"],
 }
 # The node's subsystems (folders of src/node), from the lowest up; "" is the folder itself. Each may
 # include and call those before it. docs/internals/node.md says what they do.

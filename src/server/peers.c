@@ -321,9 +321,62 @@ void server_open_endpoint(struct server *server)
     }
 }
 
+/* ---- the gate's host ---- */
+
+static struct secret draw_secret(void *context)
+{
+    (void)context;
+    return secret_draw();
+}
+
+static struct gate_link find_gate_link(void *context, node_id peer)
+{
+    const struct server_link *link = server_find_link(context, peer);
+    return link != NULL
+               ? (struct gate_link){link->address, peer_link_greeting(link->link), link->is_local}
+               : (struct gate_link){.address = ""};
+}
+
+static void greet(void *context, node_id peer)
+{
+    peer_link_greet(server_link_to(context, peer));
+}
+
+static void greet_all(void *context)
+{
+    struct server *server = context;
+    for (size_t i = 0; i < server->link_count; i++) {
+        peer_link_greet(server->links[i].control.link);
+        peer_link_greet(server->links[i].link);
+    }
+    peer_input_follow_guard(server->peer_input);
+    server->keepalive_at_ms = 0; /* The keepalives' connections need the secret too. */
+}
+
+static void share_with_cells(void *context, const struct frame *frame)
+{
+    const struct server *server = context;
+    for (size_t i = 0; server->endpoint != NULL && i < server->config.cell_count; i++) {
+        struct buf *out = i != server->place.cell ? endpoint_begin(server->endpoint, i) : NULL;
+        if (out != NULL) {
+            buf_append(out, frame->body);
+            endpoint_end(server->endpoint, i, frame);
+        }
+    }
+}
+
 int server_open_peers(struct server *server, char *error, size_t error_size)
 {
-    int result = gate_new(server, &server->gate, error, error_size);
+    const struct gate_host host = {.context = server,
+                                   .front = &server->front,
+                                   .options = &server->config.node,
+                                   .files = server->files,
+                                   .draw = draw_secret,
+                                   .find_link = find_gate_link,
+                                   .greet = greet,
+                                   .greet_all = greet_all,
+                                   .share = share_with_cells};
+    int result = gate_new(&host, &server->gate, error, error_size);
     if (result != Q_OK) {
         return result;
     }

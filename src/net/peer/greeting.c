@@ -70,12 +70,12 @@ static void record(struct greeting *greeting,
     greeting->transcript = secret_mac(&greeting->transcript, bytes_of(text, writer_size(&w)));
 }
 
-/* Draws this end's key, and returns its recorded message. */
+/* Returns this end's recorded message. */
 static struct greeting_message introduce(struct greeting *greeting,
                                          enum greeting_kind kind,
                                          const struct greeting_sender *sender)
 {
-    greeting->private_key = secret_draw();
+    greeting->private_key = sender->private_key;
     const struct greeting_message message = {.kind = kind,
                                              .flags = sender->flags,
                                              .key = secret_public_key(&greeting->private_key),

@@ -39,6 +39,10 @@ enum greeting_kind {
 #define GREETING_SEAT 0x08U
 /* The password's SHA-256 is the input of the salted hash. */
 #define GREETING_PREHASHED 0x10U
+/* The sender drops frames that lack a proof. */
+#define GREETING_DEMANDS 0x20U
+/* The sender takes no proof yet, because no member has confirmed its secret. */
+#define GREETING_PROVISIONAL 0x40U
 
 struct greeting_message {
     enum greeting_kind kind;
@@ -62,6 +66,7 @@ struct greeting {
     bool is_misdirected; /* The CHALLENGE was meant for another node. */
     bool is_outdated;    /* Greet again after the RESPONSE. */
     bool has_withheld;   /* Messages were lost because the connection was not proven. */
+    bool is_refused;     /* The other end may be dropping messages for that reason. */
     uint64_t ask_at_ms;
 };
 
@@ -69,8 +74,9 @@ struct greeting {
  * this node has accepted. */
 struct peer_guard {
     void *context;
-    bool has_secret; /* A link greets before it carries messages. */
-    bool demands;    /* Only public messages are sent on a connection that is not proven. */
+    bool has_secret;  /* A link greets before it carries messages. */
+    bool demands;     /* Only public messages are sent on a connection that is not proven. */
+    bool is_agreeing; /* Members may not have the secret yet, so refusals are not logged. */
     void (*greet)(void *context, node_id peer, struct greeting *greeting, struct buf *out);
     /* Handles a frame with FRAME_GREETING. */
     void (*receive)(void *context,
@@ -97,6 +103,7 @@ bool greeting_read(struct bytes body, struct greeting_message *out_message);
 struct greeting_sender {
     struct frame header;
     uint8_t flags;
+    struct secret private_key;   /* Newly drawn. */
     struct bytes text;           /* The dialled address, or the salt. */
     const struct secret *secret; /* For a RESPONSE; NULL = it proves none. */
 };

@@ -218,7 +218,7 @@ static enum tls_step greet_line(struct line *line)
             buf_deinit(&line->in);
         }
     } else {
-        struct greeting_sender sender = {0};
+        struct greeting_sender sender = {.private_key = secret_draw()};
         Q_CHECK(frame_peek(bytes_of(line->target.frame, line->target.frame_size), &sender.header));
         greeting_challenge(&line->greeting, &sender, &out);
         step = write_line(line, buf_bytes(&out));

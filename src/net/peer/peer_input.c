@@ -157,7 +157,7 @@ static void take_from_stranger(struct source *source, const struct frame *frame)
     }
     if (frame->cluster_id == 0 && options->guard->is_public(frame->body, true)) {
         options->receive(options->context, frame);
-    } else {
+    } else if (!options->guard->is_agreeing) {
         log_refusal(source, "the cluster is closed, and this node has not proved its secret");
     }
 }

@@ -7,9 +7,9 @@
 #include "front/acl/initial_admin.h"
 #include "node/control/membership/join/invite.h"
 #include "node/control/membership/join/joining.h"
+#include "node/links/peer_message.h"
 #include "server/gate/peer_login.h"
 #include "server/gate/secret_file.h"
-#include "server/server_private.h"
 
 #include <stdio.h>
 
@@ -22,13 +22,20 @@ static const struct secret NO_KEY = {0};
 
 struct gate {
     struct peer_guard guard;
-    struct server *server; /* Borrowed. */
-    struct cluster_secret secret;
+    struct gate_host host;
     struct peer_login login;
+    struct cluster_secret secret;
+    struct secret offer; /* The last that was offered. It counts once a member has proved it. */
+    bool has_offer;
+    /* The secret dates from before the node knew its cluster, so anybody may have given it. */
+    bool is_provisional;
+    bool has_map; /* As of the last turn, like the next. */
     bool is_closed;
-    bool has_news;        /* Greetings may end differently now. */
-    bool must_share;      /* With the other cells. */
-    uint64_t map_version; /* The one for which `is_closed` holds. */
+    bool was_open;         /* This process has been a member of the cluster while it was open. */
+    bool has_news;         /* Greetings may end differently now. */
+    bool must_share;       /* With the other cells. */
+    uint64_t map_version;  /* The one for which `is_closed` holds. */
+    uint64_t agreed_at_ms; /* By when the running members should have the same secret. */
     uint64_t tick_at_ms;
     uint64_t log_at_ms;
     uint64_t twin_id; /* Another cluster whose member has logged in here; 0 = none. */
@@ -40,9 +47,14 @@ struct gate {
 
 /* ---- the node ---- */
 
+static struct node *node_of(const struct gate *gate)
+{
+    return gate->host.front->node;
+}
+
 static const struct cluster_map *map_of(const struct gate *gate)
 {
-    return node_map(gate->server->node->ctx);
+    return node_map(node_of(gate)->ctx);
 }
 
 static bool is_ours(const struct gate *gate, const struct frame *header)
@@ -52,7 +64,7 @@ static bool is_ours(const struct gate *gate, const struct frame *header)
 
 static bool is_closed_now(const struct gate *gate)
 {
-    const struct directory *directory = gate->server->front.directory;
+    const struct directory *directory = gate->host.front->directory;
     if (map_of(gate) == NULL || map_of(gate)->cluster_version < CLUSTER_VERSION_8) {
         return false;
     }
@@ -69,64 +81,46 @@ static bool has_directory(const struct cluster_node *member)
            !cluster_node_is_lost(member);
 }
 
-/* Returns the member whose secret the others take. */
-static node_id first_member(const struct gate *gate)
-{
-    const struct cluster_map *map = map_of(gate);
-    for (size_t i = 0; i < map->node_count; i++) {
-        if (has_directory(&map->nodes[i])) {
-            return map->nodes[i].id;
-        }
-    }
-    return NODE_NONE;
-}
-
-static bool is_distributing(const struct gate *gate)
-{
-    return gate->is_closed && !gate->secret.is_settled &&
-           first_member(gate) == node_self(gate->server->node->ctx);
-}
-
 /* ---- the secret ---- */
 
-static void update_guard(struct gate *gate)
+static bool has_own_secret(const struct gate *gate)
 {
-    gate->guard.demands = gate->is_closed && gate->secret.is_settled;
-    gate->has_news = true;
+    return gate->guard.has_secret && !gate->is_provisional;
+}
+
+static bool is_settled_here(const struct gate *gate)
+{
+    return has_own_secret(gate) && gate->secret.is_settled;
 }
 
 static void keep_secret(struct gate *gate, struct secret key, bool is_settled)
 {
     /* An open cluster admits members without giving them the secret. */
-    const struct cluster_secret secret = {key,
-                                          is_settled && (gate->is_closed || map_of(gate) == NULL)};
-    if (gate->guard.has_secret && secret_equal(&key, &gate->secret.key) &&
-        secret.is_settled == gate->secret.is_settled) {
+    const struct cluster_secret secret = {key, is_settled && (gate->is_closed || !gate->has_map)};
+    if (gate->guard.has_secret && gate->is_provisional == !gate->has_map &&
+        memcmp(&secret, &gate->secret, sizeof secret) == 0) {
         return;
     }
-    gate->store_error = secret_file_store(gate->server->files, &secret);
+    gate->store_error = gate->has_map ? secret_file_store(gate->host.files, &secret) : Q_OK;
     if (gate->store_error != Q_OK) {
         return;
     }
     gate->secret = secret;
     gate->guard.has_secret = true;
+    gate->is_provisional = !gate->has_map;
     gate->refuser[0] = '\0';
-    update_guard(gate);
-    if (secret.is_settled) {
+    gate->has_news = true;
+    if (is_settled_here(gate)) {
         log_event(LOG_INFO, "peer_secret_settled", "file=%s", SECRET_PATH);
     }
 }
 
-/* A node without a cluster cannot tell who may give it a secret. */
-static void consider_secret(struct gate *gate,
-                            const struct frame *giver,
-                            struct secret key,
-                            bool is_settled)
+/* Whether a member's secret replaces this node's. All members thus end with the same. */
+static bool is_better(const struct gate *gate, const struct secret *key, bool is_settled)
 {
-    if (map_of(gate) == NULL || (!gate->secret.is_settled && is_ours(gate, giver) &&
-                                 (is_settled || giver->from == first_member(gate)))) {
-        keep_secret(gate, key, is_settled);
-    }
+    return !has_own_secret(gate) ||
+           (!gate->secret.is_settled &&
+            (is_settled || memcmp(key, &gate->secret.key, sizeof *key) < 0));
 }
 
 static bool is_peer_settled(const struct greeting *greeting)
@@ -134,15 +128,11 @@ static bool is_peer_settled(const struct greeting *greeting)
     return (greeting->peer_flags & GREETING_SETTLED) != 0;
 }
 
-static void open_secret(struct gate *gate,
-                        const struct greeting *greeting,
-                        const struct greeting_message *message)
+static bool open_secret(const struct greeting *greeting,
+                        const struct greeting_message *message,
+                        struct secret *out_key)
 {
-    struct secret key;
-    if ((gate->is_closed || map_of(gate) == NULL) &&
-        greeting_open(greeting, message, &NO_KEY, key.bytes, sizeof key.bytes)) {
-        consider_secret(gate, &greeting->peer, key, is_peer_settled(greeting));
-    }
+    return greeting_open(greeting, message, &NO_KEY, out_key->bytes, sizeof out_key->bytes);
 }
 
 static void seal_secret(const struct gate *gate,
@@ -151,47 +141,66 @@ static void seal_secret(const struct gate *gate,
                         struct buf *out)
 {
     const struct secret *key = &gate->secret.key;
-    if (gate->is_closed && gate->guard.has_secret) {
+    if (has_own_secret(gate)) {
         greeting_seal(greeting, kind, &NO_KEY, bytes_of(key->bytes, sizeof key->bytes), out);
-    }
-}
-
-static void note_proof(struct gate *gate, struct greeting *greeting)
-{
-    greeting->is_proven = true;
-    if (is_peer_settled(greeting)) {
-        keep_secret(gate, gate->secret.key, true);
     }
 }
 
 static struct greeting_sender describe_self(const struct gate *gate)
 {
-    const struct node_context *ctx = gate->server->node->ctx;
+    const struct node_context *ctx = node_of(gate)->ctx;
     const uint64_t cluster_id = node_cluster_id(ctx);
     return (struct greeting_sender){
         .header = {.cluster_id = cluster_id, .from = cluster_id != 0 ? node_self(ctx) : NODE_NONE},
         .flags = (uint8_t)((gate->is_closed ? GREETING_CLOSED : 0) |
-                           (gate->secret.is_settled ? GREETING_SETTLED : 0)),
+                           (is_settled_here(gate) ? GREETING_SETTLED : 0) |
+                           (gate->guard.demands ? GREETING_DEMANDS : 0) |
+                           (gate->is_provisional ? GREETING_PROVISIONAL : 0)),
+        .private_key = gate->host.draw(gate->host.context),
         .secret = gate->guard.has_secret ? &gate->secret.key : NULL};
 }
 
 /* ---- connections that this node has dialled ---- */
 
+static struct gate_link find_link(const struct gate *gate, node_id peer)
+{
+    return gate->host.find_link(gate->host.context, peer);
+}
+
 static const char *address_of(const struct gate *gate, node_id peer)
 {
-    const struct server_link *link = server_find_link(gate->server, peer);
-    return link != NULL ? link->address : "";
+    return find_link(gate, peer).address;
 }
 
 static bool is_contact(const struct gate *gate, const char *address)
 {
-    const struct node_options *options = &gate->server->config.node;
+    const struct node_options *options = gate->host.options;
     for (size_t i = 0; i < options->contact_count; i++) {
         if (strcmp(options->contacts[i], address) == 0) {
             return true;
         }
     }
     return false;
+}
+
+/* Whether the operator has named the address, or no other node at all. */
+static bool is_named(const struct gate *gate, const char *address)
+{
+    const struct node_options *options = gate->host.options;
+    for (size_t i = 0; i < options->address_count; i++) {
+        if (strcmp(options->addresses[i], address) == 0) {
+            return true;
+        }
+    }
+    return is_contact(gate, address) ||
+           (options->contact_count == 0 && options->address_count <= 1);
+}
+
+/* Whether a member has responded at the address that the map has for it. */
+static bool reaches_member(const struct gate *gate, node_id peer, const struct greeting *greeting)
+{
+    return gate->has_map && peer < LINK_NONMEMBER_FIRST && is_ours(gate, &greeting->peer) &&
+           greeting->peer.from == peer;
 }
 
 static void greet(void *context, node_id peer, struct greeting *greeting, struct buf *out)
@@ -217,12 +226,40 @@ static void greet(void *context, node_id peer, struct greeting *greeting, struct
 /* Whether the other end, as it has last responded, is to get this node's secret. */
 static bool is_owed(const struct gate *gate, node_id peer, const struct greeting *greeting)
 {
-    const bool is_member = is_ours(gate, &greeting->peer);
-    if (is_distributing(gate) && is_member && greeting->peer.from == peer) {
+    if (reaches_member(gate, peer, greeting) && has_own_secret(gate) && !gate->secret.is_settled &&
+        (gate->is_closed || (greeting->peer_flags & GREETING_CLOSED) != 0)) {
         return true;
     }
-    return gate->is_closed && (is_member || greeting->peer.cluster_id == 0) &&
-           node_is_inviting(gate->server->node->control, address_of(gate, peer));
+    return gate->is_closed && (is_ours(gate, &greeting->peer) || greeting->peer.cluster_id == 0) &&
+           node_is_inviting(node_of(gate)->control, address_of(gate, peer));
+}
+
+static void ask_for_secret(struct gate *gate,
+                           node_id peer,
+                           struct greeting *greeting,
+                           const struct greeting_message *response,
+                           struct buf *out)
+{
+    /* A member logs in at another cluster so that the two can find out that they share an address.
+     * A LOGIN lets its receiver test guesses, and a stranger can make a node dial any address. */
+    const bool is_twin = gate->twin_id != 0 && greeting->peer.cluster_id == gate->twin_id;
+    if (map_of(gate) == NULL ? is_named(gate, address_of(gate, peer))
+                             : peer < LINK_NONMEMBER_FIRST || is_twin) {
+        peer_login_send(&gate->login, greeting, response, out);
+    }
+    if (map_of(gate) == NULL || is_ours(gate, &greeting->peer)) {
+        greeting->has_withheld = true;
+        (void)snprintf(gate->refuser, sizeof gate->refuser, "%s", address_of(gate, peer));
+    }
+}
+
+/* Once the other end takes this connection's messages, the node must hear that some were lost. */
+static void note_losses(struct greeting *greeting)
+{
+    const bool was_refused = greeting->is_refused;
+    const unsigned flag = greeting->is_proven ? GREETING_PROVISIONAL : GREETING_DEMANDS;
+    greeting->is_refused = (greeting->peer_flags & flag) != 0;
+    greeting->has_withheld |= was_refused && !greeting->is_refused;
 }
 
 static void take_response(struct gate *gate,
@@ -231,27 +268,44 @@ static void take_response(struct gate *gate,
                           const struct greeting_message *response,
                           struct buf *out)
 {
+    const bool is_member = reaches_member(gate, peer, greeting);
+    const bool is_settled = is_peer_settled(greeting);
     if (greeting->is_proven) {
-        note_proof(gate, greeting);
+        if (is_member && (is_settled || gate->is_provisional)) {
+            keep_secret(gate, gate->secret.key, is_settled);
+        }
+        if (!gate->has_map && is_named(gate, address_of(gate, peer))) {
+            gate->agreed_at_ms = directory_now_ms(gate->login.directory) + GATE_AGREE_MS;
+        }
+        if (strcmp(gate->refuser, address_of(gate, peer)) == 0) {
+            gate->refuser[0] = '\0';
+        }
+        return;
+    }
+    if (is_member && gate->has_offer && is_better(gate, &gate->offer, is_settled) &&
+        greeting_verify(greeting, response, &gate->offer)) {
+        keep_secret(gate, gate->offer, is_settled);
         return;
     }
     if (is_owed(gate, peer, greeting)) {
         seal_secret(gate, greeting, GREETING_OFFER, out);
     }
-    /* The members of a cluster that is being closed get the secret without a login. A member logs
-     * in at another cluster so that the two can find out that they share an address. */
-    if ((response->flags & GREETING_CLOSED) == 0 ||
-        (is_ours(gate, &greeting->peer) && !is_peer_settled(greeting))) {
-        return;
+    /* The members of a cluster that is being closed get the secret without a login. */
+    if ((response->flags & GREETING_CLOSED) != 0 &&
+        !(is_member && !is_settled && gate->guard.is_agreeing)) {
+        ask_for_secret(gate, peer, greeting, response, out);
     }
-    /* A LOGIN lets its receiver test guesses, and a stranger can make a member dial any address. */
-    if (map_of(gate) == NULL || peer < LINK_NONMEMBER_FIRST ||
-        (gate->twin_id != 0 && greeting->peer.cluster_id == gate->twin_id)) {
-        peer_login_send(&gate->login, greeting, response, out);
-    }
-    if (map_of(gate) == NULL || is_ours(gate, &greeting->peer)) {
-        greeting->has_withheld = true;
-        (void)snprintf(gate->refuser, sizeof gate->refuser, "%s", address_of(gate, peer));
+}
+
+static void take_grant(struct gate *gate,
+                       node_id peer,
+                       const struct greeting *greeting,
+                       const struct greeting_message *grant)
+{
+    struct secret key;
+    if ((!gate->has_map || (reaches_member(gate, peer, greeting) && !is_settled_here(gate))) &&
+        open_secret(greeting, grant, &key)) {
+        keep_secret(gate, key, is_peer_settled(greeting));
     }
 }
 
@@ -264,11 +318,13 @@ static void receive_on_link(struct gate *gate,
 {
     bool must_greet = message->kind == GREETING_ASK;
     if (message->kind == GREETING_RESPONSE && greeting->is_waiting) {
-        greeting->is_proven = greeting_prove(greeting, frame, describe_self(gate).secret, out);
+        const struct secret *secret = gate->guard.has_secret ? &gate->secret.key : NULL;
+        greeting->is_proven = greeting_prove(greeting, frame, secret, out);
+        note_losses(greeting);
         take_response(gate, peer, greeting, message, out);
         must_greet = greeting->is_outdated;
     } else if (message->kind == GREETING_GRANT) {
-        open_secret(gate, greeting, message);
+        take_grant(gate, peer, greeting, message);
     }
     if (must_greet) {
         greet(gate, peer, greeting, out);
@@ -284,8 +340,8 @@ static bool is_meant(const struct gate *gate,
                      const struct greeting_message *challenge)
 {
     return (challenge->flags & GREETING_ALIAS) != 0 ||
-           bytes_equal(challenge->text, bytes_of_text(gate->server->config.node.self)) ||
-           (is_ours(gate, frame) && frame->to == node_self(gate->server->node->ctx));
+           bytes_equal(challenge->text, bytes_of_text(gate->host.options->self)) ||
+           (is_ours(gate, frame) && frame->to == node_self(node_of(gate)->ctx));
 }
 
 static void respond(struct gate *gate,
@@ -308,24 +364,48 @@ static void respond(struct gate *gate,
     }
 }
 
+/* Anybody can dial, so a member takes an offer only once a member that it has dialled proves it. */
+static void take_offer(struct gate *gate,
+                       const struct greeting *greeting,
+                       const struct greeting_message *offer)
+{
+    struct secret key;
+    if (!open_secret(greeting, offer, &key)) {
+        return;
+    }
+    if (!gate->has_map) {
+        /* A stranger's offer must not interrupt an admission. */
+        if (directory_now_ms(gate->login.directory) >= gate->agreed_at_ms) {
+            keep_secret(gate, key, is_peer_settled(greeting));
+        }
+    } else if (is_better(gate, &key, is_peer_settled(greeting))) {
+        gate->offer = key;
+        gate->has_offer = true;
+        gate->has_news = true;
+    }
+}
+
 static void receive_on_accepted(struct gate *gate,
                                 struct greeting *greeting,
                                 const struct frame *frame,
                                 const struct greeting_message *message,
                                 struct buf *out)
 {
-    const bool may_prove = gate->guard.has_secret && !greeting->is_misdirected;
+    const bool may_prove = has_own_secret(gate) && !greeting->is_misdirected;
     if (message->kind == GREETING_CHALLENGE) {
         respond(gate, greeting, frame, message, out);
         return;
     }
     if (message->kind == GREETING_OFFER) {
-        open_secret(gate, greeting, message);
+        take_offer(gate, greeting, message);
     } else if (message->kind == GREETING_PROOF && may_prove &&
                greeting_verify(greeting, message, &gate->secret.key)) {
-        note_proof(gate, greeting);
-    } else if (message->kind == GREETING_LOGIN && may_prove && greeting->has_keys &&
-               peer_login_check(&gate->login, greeting, message)) {
+        greeting->is_proven = true;
+        if (is_peer_settled(greeting)) {
+            keep_secret(gate, gate->secret.key, true);
+        }
+    } else if (message->kind == GREETING_LOGIN && may_prove && gate->is_closed &&
+               greeting->has_keys && peer_login_check(&gate->login, greeting, message)) {
         greeting->is_proven = true;
         if (greeting->peer.cluster_id != 0 && !is_ours(gate, &greeting->peer)) {
             gate->twin_id = greeting->peer.cluster_id;
@@ -357,8 +437,12 @@ static void receive(void *context,
 static bool trusts(void *context, const struct frame *header)
 {
     const struct gate *gate = context;
+    if (!gate->has_map && map_of(gate) != NULL) {
+        /* The map has arrived in this turn, and the cluster may be closed. */
+        return !gate->guard.has_secret && gate->login.password.size == 0;
+    }
     return !gate->is_closed ||
-           (!gate->secret.is_settled && is_ours(gate, header) && header->from != NODE_NONE);
+           (!gate->guard.demands && is_ours(gate, header) && header->from != NODE_NONE);
 }
 
 /* Empty nodes must learn that a cluster exists, or they would found another. These messages hold
@@ -375,18 +459,14 @@ static bool is_public(struct bytes body, bool is_from_stranger)
 
 /* ---- turns ---- */
 
+/* Cells send each other their secret, with the cluster's id unless it is provisional. */
 static void share_with_cells(struct gate *gate)
 {
-    const struct server *server = gate->server;
-    struct frame frame = describe_self(gate).header;
-    frame.flags = FRAME_GREETING;
-    for (size_t i = 0; server->endpoint != NULL && i < server->config.cell_count; i++) {
-        struct buf *out = i != server->place.cell ? endpoint_begin(server->endpoint, i) : NULL;
-        if (out != NULL) {
-            buf_append(out, bytes_of(&gate->secret, sizeof gate->secret));
-            endpoint_end(server->endpoint, i, &frame);
-        }
-    }
+    const struct frame frame = {.flags = FRAME_GREETING,
+                                .cluster_id =
+                                    gate->is_provisional ? 0 : node_cluster_id(node_of(gate)->ctx),
+                                .body = bytes_of(&gate->secret, sizeof gate->secret)};
+    gate->host.share(gate->host.context, &frame);
 }
 
 /* Returns a member that has not proved this node's secret, or NODE_NONE. Cells of this process get
@@ -396,39 +476,35 @@ static node_id find_lacking_member(const struct gate *gate)
     const struct cluster_map *map = map_of(gate);
     for (size_t i = 0; i < map->node_count; i++) {
         const node_id id = map->nodes[i].id;
-        const struct server_link *link = server_find_link(gate->server, id);
-        if (id == node_self(gate->server->node->ctx) || !has_directory(&map->nodes[i]) ||
-            (link != NULL && link->is_local)) {
+        const struct gate_link link = find_link(gate, id);
+        if (id == node_self(node_of(gate)->ctx) || !has_directory(&map->nodes[i]) ||
+            link.is_local) {
             continue;
         }
-        const struct greeting *greeting = link != NULL ? peer_link_greeting(link->link) : NULL;
-        if (greeting == NULL || !greeting->is_proven || greeting->is_waiting ||
-            greeting->peer.from != id) {
+        if (link.greeting == NULL || !link.greeting->is_proven || link.greeting->is_waiting ||
+            link.greeting->peer.from != id) {
             return id;
         }
     }
     return NODE_NONE;
 }
 
-/* Greets on all links, or on those that may lead to a node that is owed the secret. */
-static void greet_links(const struct gate *gate, bool greets_all)
+/* Greets on the links that may lead to a node that is owed the secret. */
+static void greet_owed(const struct gate *gate)
 {
-    for (size_t i = 0; i < gate->server->link_count; i++) {
-        const struct server_link *link = &gate->server->links[i];
-        const struct greeting *greeting = peer_link_greeting(link->link);
-        if (greets_all) {
-            peer_link_greet(link->control.link);
-        }
-        if (greeting != NULL &&
-            (greets_all || (!greeting->is_proven && is_owed(gate, link->id, greeting)))) {
-            peer_link_greet(link->link);
+    for (size_t i = 0; i < node_link_count(node_of(gate)->links); i++) {
+        struct node_link link;
+        node_link_at(node_of(gate)->links, i, &link);
+        const struct greeting *greeting = find_link(gate, link.id).greeting;
+        if (greeting != NULL && !greeting->is_proven && is_owed(gate, link.id, greeting)) {
+            gate->host.greet(gate->host.context, link.id);
         }
     }
 }
 
 static void log_refusal(struct gate *gate)
 {
-    const char *self = gate->server->config.node.self;
+    const char *self = gate->host.options->self;
     char command[32] = "add";
     if (map_of(gate) == NULL && gate->seat != NODE_NONE) {
         (void)snprintf(command, sizeof command, "replace %u", gate->seat);
@@ -439,14 +515,14 @@ static void log_refusal(struct gate *gate)
                    "admin in --admin-password-file, or run: quorate member %s %s",
                    gate->refuser, command, self);
     log_event(LOG_WARN, "peer_not_admitted", "reason=\"%s\"", text);
-    joining_note_refusal(gate->server->node->control, text);
+    joining_note_refusal(node_of(gate)->control, text);
     gate->refuser[0] = '\0';
 }
 
 static void log_waits(struct gate *gate, uint64_t now_ms)
 {
-    const bool is_unsettled = gate->is_closed && !gate->secret.is_settled;
-    const bool is_refused = gate->refuser[0] != '\0' && !gate->guard.demands;
+    const bool is_unsettled = gate->is_closed && !is_settled_here(gate);
+    const bool is_refused = gate->refuser[0] != '\0' && !is_settled_here(gate);
     const bool is_waiting = is_unsettled || is_refused || gate->store_error != Q_OK;
     if (is_waiting && (gate->log_at_ms == 0 || gate->login.own.is_running)) {
         gate->log_at_ms = now_ms + LOG_EVERY_MS;
@@ -464,46 +540,65 @@ static void log_waits(struct gate *gate, uint64_t now_ms)
         log_refusal(gate);
     } else if (lacking != NODE_NONE) {
         log_event(LOG_WARN, "peer_secret_waits", "node=%u reason=\"%s\"", lacking,
-                  "until every member has the cluster's secret, anybody can pose as one: start "
-                  "that node, or remove it");
+                  "it lacks the cluster's secret, which is offered to whoever answers for it at "
+                  "its address: start that node, or remove it");
     }
+}
+
+static void follow_time(struct gate *gate, uint64_t now_ms)
+{
+    gate->guard.is_agreeing = now_ms < gate->agreed_at_ms;
+    const bool demands = gate->is_closed && !(gate->was_open && gate->guard.is_agreeing);
+    gate->has_news |= demands != gate->guard.demands;
+    gate->guard.demands = demands;
 }
 
 static void tick(struct gate *gate, uint64_t now_ms)
 {
     gate->tick_at_ms = now_ms + TICK_MS;
+    follow_time(gate, now_ms);
     if (gate->is_closed && !gate->guard.has_secret) {
-        keep_secret(gate, secret_draw(), false);
+        keep_secret(gate, gate->host.draw(gate->host.context), false);
     }
-    if (gate->guard.has_secret && !gate->has_news && is_distributing(gate) &&
-        find_lacking_member(gate) == NODE_NONE) {
+    if (gate->is_closed && has_own_secret(gate) && !gate->secret.is_settled && !gate->has_news &&
+        !gate->guard.is_agreeing && find_lacking_member(gate) == NODE_NONE) {
         keep_secret(gate, gate->secret.key, true);
     }
-    if (gate->is_closed) {
-        greet_links(gate, false);
+    if (has_own_secret(gate)) {
+        greet_owed(gate);
     }
     log_waits(gate, now_ms);
 }
 
-static void follow_map(struct gate *gate)
+static void follow_map(struct gate *gate, uint64_t now_ms)
 {
+    const struct cluster_map *map = map_of(gate);
     const bool is_closed = is_closed_now(gate);
-    gate->map_version = map_of(gate) != NULL ? map_of(gate)->version : 0;
-    if (is_closed != gate->is_closed) {
-        gate->is_closed = is_closed;
-        gate->tick_at_ms = 0;
-        update_guard(gate);
+    const bool is_new = !gate->has_map && map != NULL;
+    /* Only a member that this node has joined can confirm a provisional secret. */
+    if (gate->is_provisional &&
+        (is_new ? !joining_has_joined(node_of(gate)->control) : is_closed && !gate->is_closed)) {
+        gate->guard.has_secret = false;
     }
-    if (!is_closed && gate->secret.is_settled && map_of(gate) != NULL &&
-        gate->store_error == Q_OK) {
+    if (is_closed != gate->is_closed || (is_new && gate->guard.has_secret)) {
+        gate->agreed_at_ms = now_ms + GATE_AGREE_MS;
+        gate->tick_at_ms = 0;
+        gate->has_news = true;
+    }
+    gate->map_version = map != NULL ? map->version : 0;
+    gate->has_map = map != NULL;
+    gate->is_provisional |= map == NULL;
+    gate->is_closed = is_closed;
+    gate->was_open = map != NULL && (gate->was_open || !is_closed);
+    if (!is_closed && is_settled_here(gate) && gate->store_error == Q_OK) {
         keep_secret(gate, gate->secret.key, false);
     }
 }
 
-int gate_new(struct server *server, struct gate **out_gate, char *error, size_t error_size)
+int gate_new(const struct gate_host *host, struct gate **out_gate, char *error, size_t error_size)
 {
     struct cluster_secret secret = {0};
-    const int err = secret_file_load(server->files, &secret);
+    const int err = secret_file_load(host->files, &secret);
     if (err != Q_OK && err != Q_ENOTFOUND) {
         (void)snprintf(error, error_size,
                        "the file " SECRET_PATH " of the data directory cannot be used: %s. Copy it "
@@ -512,21 +607,23 @@ int gate_new(struct server *server, struct gate **out_gate, char *error, size_t 
         return err == Q_EIO ? Q_EIO : Q_EINVAL;
     }
     struct gate *gate = heap_alloc(sizeof *gate);
-    gate->server = server;
+    gate->host = *host;
     gate->guard = (struct peer_guard){.context = gate,
                                       .has_secret = err == Q_OK,
                                       .greet = greet,
                                       .receive = receive,
                                       .trusts = trusts,
                                       .is_public = is_public};
-    gate->login.directory = server->front.directory;
-    const struct initial_admin *initial = server->front.directory->initial;
+    gate->login.directory = host->front->directory;
+    const struct initial_admin *initial = host->front->directory->initial;
     gate->login.password = initial != NULL ? initial_admin_password(initial) : bytes_of_text("");
     gate->secret = secret;
-    /* A node that has set its data aside may now found a cluster whose other members lack it. */
-    gate->secret.is_settled = secret.is_settled && map_of(gate) != NULL;
+    gate->has_map = map_of(gate) != NULL;
+    gate->secret.is_settled = secret.is_settled && gate->has_map;
     gate->must_share = true;
-    follow_map(gate);
+    const uint64_t now_ms = directory_now_ms(host->front->directory);
+    follow_map(gate, now_ms);
+    follow_time(gate, now_ms);
     *out_gate = gate;
     return Q_OK;
 }
@@ -540,18 +637,16 @@ void gate_turn(struct gate *gate, uint64_t now_ms)
 {
     const struct cluster_map *map = map_of(gate);
     if (now_ms >= gate->tick_at_ms || (map != NULL && map->version != gate->map_version)) {
-        follow_map(gate);
+        follow_map(gate, now_ms);
     }
     if (now_ms >= gate->tick_at_ms) {
         tick(gate, now_ms);
     }
     const bool has_news = peer_login_has_news(&gate->login) || gate->has_news;
     if (has_news) {
-        greet_links(gate, true);
-        peer_input_follow_guard(gate->server->peer_input);
+        gate->host.greet_all(gate->host.context);
     }
-    if ((has_news || gate->must_share) && gate->guard.has_secret &&
-        (map_of(gate) != NULL || gate->secret.is_settled)) {
+    if ((has_news || gate->must_share) && gate->guard.has_secret) {
         share_with_cells(gate);
     }
     gate->has_news = false;
@@ -563,15 +658,23 @@ const struct peer_guard *gate_guard(const struct gate *gate)
     return &gate->guard;
 }
 
-const struct secret *gate_demanded_secret(const struct gate *gate)
+const struct secret *gate_secret(const struct gate *gate)
 {
-    return gate->guard.demands ? &gate->secret.key : NULL;
+    return gate->is_closed && has_own_secret(gate) ? &gate->secret.key : NULL;
 }
 
 void gate_receive_local(struct gate *gate, const struct frame *frame)
 {
     struct cluster_secret secret;
     memcpy(&secret, frame->body.data, sizeof secret);
-    consider_secret(gate, frame, secret.key, secret.is_settled);
-    gate->must_share |= gate->guard.demands && !secret.is_settled;
+    const bool takes = gate->has_map
+                           ? is_ours(gate, frame) && is_better(gate, &secret.key, secret.is_settled)
+                           : frame->cluster_id != 0 || secret.is_settled > gate->secret.is_settled;
+    if (takes) {
+        keep_secret(gate, secret.key, secret.is_settled);
+    } else if (has_own_secret(gate)) {
+        const bool differs = memcmp(&secret, &gate->secret, sizeof secret) != 0;
+        gate->must_share |=
+            frame->cluster_id == 0 || (is_ours(gate, frame) && differs && !secret.is_settled);
+    }
 }

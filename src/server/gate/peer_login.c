@@ -1,7 +1,6 @@
 #include "server/gate/peer_login.h"
 
 #include "base/cursor.h"
-#include "base/os/clock.h"
 #include "base/os/log.h"
 #include "front/acl/initial_admin.h"
 #include "server/threads/password_worker.h"
@@ -61,7 +60,7 @@ static const struct user *find_admin(const struct peer_login *login)
 
 static void refuse(struct peer_login *login)
 {
-    const uint64_t now_ms = clock_monotonic_ms();
+    const uint64_t now_ms = directory_now_ms(login->directory);
     login->check_at_ms = now_ms + WRONG_PAUSE_MS;
     if (now_ms >= login->log_at_ms) {
         login->log_at_ms = now_ms + LOG_EVERY_MS;
@@ -114,7 +113,7 @@ bool peer_login_check(struct peer_login *login,
                       const struct greeting_message *message)
 {
     const struct user *admin = find_admin(login);
-    if (admin == NULL || clock_monotonic_ms() < login->check_at_ms) {
+    if (admin == NULL || directory_now_ms(login->directory) < login->check_at_ms) {
         return false;
     }
     uint8_t plain[LOGIN_SIZE];

@@ -24,7 +24,7 @@ static bool make_target(const struct server *server,
                                     .to = link->id};
         const char *host = peer_link_tls_host(link->link);
         memcpy(out_target->tls_host, host, strlen(host) + 1);
-        const struct secret *secret = gate_demanded_secret(server->gate);
+        const struct secret *secret = gate_secret(server->gate);
         out_target->has_secret = secret != NULL;
         out_target->secret = secret != NULL ? *secret : (struct secret){0};
         out_target->is_standby =

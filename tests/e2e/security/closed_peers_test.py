@@ -66,10 +66,12 @@ class Nodes(Serve):
         with self.admin(node) as client:
             wait_until(lambda: not isinstance(client.command(*words), Error), WAIT_S, words)
 
-    def close(self):
-        with Resp(self.resp(1), WAIT_S) as client:
-            client.ok("ACL", "SETUSER", "admin", "on", f">{PASSWORD}", "~*", "+@all")
-        self.must(1, "ACL", "SETUSER", "default", "off")
+    def close(self, node=1):
+        rules = ["on", f">{PASSWORD}", "~*", "+@all"]
+        with Resp(self.resp(node), WAIT_S) as client:
+            wait_until(lambda: client.command("ACL", "SETUSER", "admin", *rules) == "OK", WAIT_S,
+                       "an administrator")
+        self.must(node, "ACL", "SETUSER", "default", "off")
 
     def tool(self, *words, node=1):
         return run([QUORATE, *words, "--url", f"http://127.0.0.1:{self.http(node)}"], env=ADMIN)
@@ -237,6 +239,27 @@ def closing():
         nodes.expect_member(4)
 
 
+@case("while a member is down, the others demand the secret, which no address of a stranger gets")
+def unsettled():
+    with Nodes(3) as nodes:
+        nodes.found()
+        nodes.processes[1].kill()
+        nodes.close(2)
+        nodes.wait_for_log(2, "event=peer_secret_waits node=1")
+        nodes.must(2, "SET", "card", "written-later")
+
+        # The directory of a member poses as it from another address.
+        shutil.copytree(nodes.data_directory(1), nodes.data_directory(4))
+        nodes.start(4, cluster=None)
+        nodes.wait_for_log(2, "event=peer_frame_refused .*has not proved")
+        nodes.wait_for_log(4, "event=peer_not_admitted")
+        expect(not (nodes.data_directory(4) / "secret").exists(), "it has the secret")
+        nodes.processes[4].kill()
+        nodes.start(1)
+        nodes.wait_settled(nodes.founders)
+        nodes.expect_member(2)
+
+
 @case("with the password file, founders with cells get one secret, and an emptied one comes back")
 def founding():
     password_file = file_with(PASSWORD)
@@ -289,13 +312,12 @@ def keepalives():
             before = shard()
             wait_until(lambda: all(count_callers(nodes.peer(node)) == 6 for node in nodes.founders),
                        WAIT_S, "data, control and keepalives")
-            logged = {node: len(nodes.log(node)) for node in nodes.founders}
             with nodes.admin(before["leader"]) as client:
                 expect(isinstance(client.command("EVAL", "while true do end", 1, "k"), Error))
                 client.ok("SET", "k", "v")
             equal(shard()["term"], before["term"])
             for node in nodes.founders:
-                expect("has not proved" not in nodes.log(node)[logged[node]:], nodes.log(node))
+                expect("has not proved" not in nodes.log(node), nodes.log(node))
 
 
 @case("a node does not start with a damaged secret")

@@ -1,4 +1,6 @@
 #include "base/err.h"
+#include "base/prng.h"
+#include "harness/seeds.h"
 #include "harness/test.h"
 #include "net/peer/greeting.h"
 
@@ -40,6 +42,7 @@ static struct greeting_message message_in(const struct buf *sent)
 static struct frame challenge(struct pair *pair)
 {
     const struct greeting_sender sender = {.header = {.cluster_id = 7, .from = 1, .to = 2},
+                                           .private_key = secret_draw(),
                                            .text = bytes_of_text("db2:7482")};
     greeting_challenge(&pair->dialler, &sender, &pair->challenge);
     return frame_in(&pair->challenge);
@@ -48,8 +51,8 @@ static struct frame challenge(struct pair *pair)
 /* Returns the RESPONSE. */
 static struct frame respond(struct pair *pair, struct frame frame, const struct secret *secret)
 {
-    const struct greeting_sender sender = {.header = {.cluster_id = 7, .from = 2},
-                                           .secret = secret};
+    const struct greeting_sender sender = {
+        .header = {.cluster_id = 7, .from = 2}, .private_key = secret_draw(), .secret = secret};
     greeting_respond(&pair->acceptor, &frame, &sender, &pair->response);
     return frame_in(&pair->response);
 }
@@ -151,4 +154,50 @@ TEST(a_body_that_is_cut_short_too_long_or_of_no_kind_is_malformed)
     }
     body[1] = GREETING_ASK + 1;
     EXPECT(!greeting_read(bytes_of(body, 100), &message));
+}
+
+/* Returns whether the acceptor takes the proof of a greeting with random fields. With `alters`, one
+ * bit in the body of its CHALLENGE is flipped on the way. */
+static bool greet_randomly(struct prng *prng, bool alters)
+{
+    uint8_t text[300];
+    for (size_t i = 0; i < sizeof text; i++) {
+        text[i] = (uint8_t)prng_next(prng);
+    }
+    struct greeting_sender sender = {.flags = text[0], .private_key = secret_draw()};
+    sender.text = bytes_of(text, prng_below(prng, sizeof text));
+    struct pair pair = {0};
+    greeting_challenge(&pair.dialler, &sender, &pair.challenge);
+    struct greeting_message message = message_in(&pair.challenge);
+    REQUIRE(message.kind == GREETING_CHALLENGE && message.flags == sender.flags &&
+            bytes_equal(message.text, sender.text));
+    struct frame frame = frame_in(&pair.challenge);
+    uint8_t body[GREETING_SIZE_MAX];
+    memcpy(body, frame.body.data, frame.body.size);
+    frame.body.data = body;
+    const size_t bit = prng_below(prng, 8 * frame.body.size);
+    body[bit / 8] ^= (uint8_t)(alters ? 1U << bit % 8 : 0);
+    bool is_proven = greeting_read(frame.body, &message) && message.kind == GREETING_CHALLENGE;
+    if (is_proven) {
+        const struct frame response = respond(&pair, frame, &OURS);
+        is_proven = greeting_prove(&pair.dialler, &response, &OURS, &pair.answer);
+    }
+    if (is_proven) {
+        message = message_in(&pair.answer);
+        is_proven = greeting_verify(&pair.acceptor, &message, &OURS);
+    }
+    pair_deinit(&pair);
+    return is_proven;
+}
+
+TEST(any_challenge_is_read_as_it_was_written_and_proves_nothing_with_a_flipped_bit)
+{
+    const struct seeds seeds = seeds_of("GREETING", seeds_count(200, 5000));
+    for (uint64_t seed = seeds.first; seed < seeds.first + seeds.count; seed++) {
+        struct prng prng;
+        seeds_announce(seed);
+        prng_init(&prng, seed);
+        EXPECT(greet_randomly(&prng, false));
+        EXPECT(!greet_randomly(&prng, true));
+    }
 }

@@ -6,6 +6,7 @@
 
 /* A member and a node that asks it. Both use one directory, whose only user is `admin`. */
 struct bench {
+    struct env env;
     struct front front;
     struct directory directory;
     struct user admin;
@@ -35,6 +36,12 @@ static void hash_at_once(void *context, struct password_job *job)
     job->done(job);
 }
 
+static uint64_t monotonic_ms(void *context)
+{
+    (void)context;
+    return 1000;
+}
+
 static struct frame frame_in(const struct buf *sent)
 {
     struct frame frame;
@@ -54,6 +61,9 @@ static struct bench *bench_new(const char *password, uint32_t iterations)
                                         .passwords = {hash_of(bytes_of_text("right"))},
                                         .commands = "+@all"};
     user_init(&bench->admin, &record);
+    bench->env.monotonic_ms = monotonic_ms;
+    bench->front.env = &bench->env;
+    bench->responder.private_key = secret_draw();
     bench->directory.front = &bench->front;
     bench->only_user = &bench->admin;
     bench->directory.users = &bench->only_user;
@@ -65,7 +75,8 @@ static struct bench *bench_new(const char *password, uint32_t iterations)
     struct buf challenge = {0};
     struct buf response = {0};
     peer_login_add_salt(&bench->member, bench->salt, &bench->responder);
-    greeting_challenge(&bench->dialler, &(struct greeting_sender){0}, &challenge);
+    greeting_challenge(&bench->dialler, &(struct greeting_sender){.private_key = secret_draw()},
+                       &challenge);
     struct frame frame = frame_in(&challenge);
     greeting_respond(&bench->acceptor, &frame, &bench->responder, &response);
     frame = frame_in(&response);

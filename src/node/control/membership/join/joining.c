@@ -401,6 +401,11 @@ void joining_asked_who(struct control *control, uint64_t cluster_id, struct read
     joining->ask_at_ms = control->ctx->now_ms;
 }
 
+bool joining_has_joined(const struct control *control)
+{
+    return control->ctx->has_joined;
+}
+
 bool node_is_outside(const struct control *control)
 {
     return control->membership->joining.is_wanted && control->membership->joining.has_lost_disk;

@@ -82,5 +82,7 @@ bool joining_is_former_member(const struct control *control,
 void joining_text(const struct control *control, char *out, size_t size);
 /* Whether a cluster exists that does not know this directory, and has not admitted it yet. */
 bool node_is_outside(const struct control *control);
+/* Whether this process has joined an existing cluster. */
+bool joining_has_joined(const struct control *control);
 
 #endif
