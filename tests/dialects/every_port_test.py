@@ -27,6 +27,7 @@ from replicas_manager import NODE_PORTS_AWAY, TOKEN, Manager  # noqa: E402
 
 WAIT_S = 60
 FOREIGN = "other-site.example"
+CARD = "4111-of-another-user"
 NAMES = ["--http-hosts", "Proxy.example, *.db.example"]
 HEALTH = {"/health", "/healthz", "/livez", "/readyz", "/readyz/default"}
 PUBLIC = HEALTH | {"/version", "/openapi.json"}
@@ -57,7 +58,8 @@ def listening_ports(pid):
     for entry in pathlib.Path(f"/proc/{pid}/fd").iterdir():
         with contextlib.suppress(FileNotFoundError):
             sockets.add(os.readlink(entry))
-    rows = [line.split() for line in pathlib.Path(f"/proc/{pid}/net/tcp").read_text().splitlines()]
+    tables = pathlib.Path(f"/proc/{pid}/net").glob("tcp*")
+    rows = [line.split() for table in tables for line in table.read_text().splitlines()]
     return {int(row[1].split(":")[1], 16) for row in rows
             if row[3] == "0A" and f"socket:[{row[9]}]" in sockets}
 
@@ -94,6 +96,9 @@ class Node(Serve):
     def own(self, node):
         return self.resp(node) + 5
 
+    def unix_socket(self, node):
+        return self.directory / f"{node}.socket"
+
     def begin(self, node, **changes):
         own = f"127.0.0.1:{self.own(node)}"
         operands, env = {
@@ -103,7 +108,8 @@ class Node(Serve):
             "partitioned": ([], {"IPPORT": own, "VIEW": own, "K": "1"}),
             "sharded": ([], {"SOCKET_ADDRESS": own, "VIEW": own})}[self.profile]
         self.options = [*NAMES, "--profile", self.profile, *operands, "--listener",
-                        f"name=alone,listen=127.0.0.1:{self.standalone(node)},mode=standalone"]
+                        f"name=alone,listen=127.0.0.1:{self.standalone(node)},mode=standalone,"
+                        f"unix={self.unix_socket(node)}"]
         if self.profile != "none":
             changes.update(cluster=None, peer=None)
         self.start(node, env=env, **changes)
@@ -181,13 +187,25 @@ def expect_own_hosts(port, path, login=None):
 # --- Users ----------------------------------------------------------------------------------------
 
 
+def connect(port):
+    """`port` may be the path of a Unix socket."""
+    if isinstance(port, int):
+        return Resp(port, WAIT_S)
+    client = Resp.__new__(Resp)
+    client.socket = socket.socket(socket.AF_UNIX)
+    client.socket.settimeout(WAIT_S)
+    client.socket.connect(str(port))
+    client.file = client.socket.makefile("rb")
+    return client
+
+
 def expect_refused_on_resp(node, port, user):
     """`user` may run no command; None does not log in."""
     exempt = {"auth", "hello", "quit", "reset"}
     if user:
         exempt |= {"q.token", "q.after", "q.identity", "q.with", "client|trailing-options",
                    "client|on-error", "client|max-idle", "client|order"}
-    with Resp(port, WAIT_S) as client:
+    with connect(port) as client:
         expect(isinstance(client.command("AUTH", "default", "any"), Error), "default logs in")
         if user:
             client.ok("AUTH", user, "secret")
@@ -207,8 +225,32 @@ def expect_refused_on_http(node, port, headers, wanted):
             equal(status, wanted, f"{method} {path}: {body}")
 
 
-def expect_closed(node):
+def expect_own_keys_only(node):
+    """A user who may read its own keys finds the value of no other. All routes name the key 1."""
+    node.acl("SETUSER", "tenant", "on", ">secret", "~own:*", "+@read", "+@connection")
+    with Resp(node.resp(1), WAIT_S) as admin:
+        admin.ok("AUTH", "admin", "secret")
+        wait_until(lambda: admin.command("SET", 1, CARD) == "OK", WAIT_S, "a key")
+        reads = [name.decode().split("|") for name in admin.ok("ACL", "CAT", "read")]
+    contains(ask(node.http(1), "GET", "/v1/default/1", basic("admin"))[1], CARD)
     for port in node.speaking("resp"):
+        with Resp(port, WAIT_S) as client:
+            client.ok("AUTH", "tenant", "secret")
+            for words in reads:
+                for arguments in ([1], [1, 1], [1, 0, -1]):
+                    reply = str(client.command(*words, *arguments))
+                    expect(CARD not in reply, f"{words} {arguments}: {reply}")
+    for port in node.speaking("http"):
+        for method, path in node.routes(port):
+            status, body = ask(port, method, path, basic("tenant"))
+            expect(CARD not in body, f"{method} {path}: {status} {body}")
+    with Resp(node.resp(1), WAIT_S) as admin:
+        admin.ok("AUTH", "admin", "secret")
+        equal(admin.ok("GET", 1), CARD.encode())
+
+
+def expect_closed(node):
+    for port in [*node.speaking("resp"), node.unix_socket(1)]:
         expect_refused_on_resp(node, port, None)
         expect_refused_on_resp(node, port, "limited")
     for port in node.speaking("http"):
@@ -249,6 +291,10 @@ def check_profile(profile):
         expect_own_hosts(node.http(1), "/status")
 
         node.acl("SETUSER", "admin", "on", ">secret", "~*", "+@all", user="default")
+        node.acl("SETUSER", "default", "-acl")
+        with uninvited_node(node.peer_port()):
+            expect_own_keys_only(node)
+        node.acl("SETUSER", "default", "+@all")
         for rules in (["off"], ["on", ">other"]):
             node.acl("SETUSER", "default", *rules)
             with uninvited_node(node.peer_port()):
@@ -330,8 +376,15 @@ def manager():
     expect_no_pages(manager.port, routes, {"Authorization": "Bearer guess"})
     equal(manager.ask("GET", "/nodes", None, {"Host": FOREIGN, "Authorization": "Bearer own"})[0],
           200)
-    with uninvited_node(manager.port + NODE_PORTS_AWAY + 2):
-        pass
+    peer_port = manager.port + NODE_PORTS_AWAY + 2
+    with uninvited_node(peer_port):
+        ports = listening_ports(manager.pids()[0]) - {peer_port}
+        expect(ports, "the manager's node has no client port")
+        for port in ports:
+            if first_answer(port, b"GET 1\r\n").startswith(b"-NOAUTH"):
+                continue
+            for method, path in routes_of(http_get(port, "/openapi.json")[2]):
+                expect(path in PUBLIC or ask(port, method, path, {})[0] == 401, path)
     manager.end()
 
 
