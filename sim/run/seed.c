@@ -4,6 +4,8 @@
 #include "sim/dialect/run.h"
 #include "sim/operator/growth.h"
 #include "sim/operator/operator.h"
+#include "sim/scenario/access/closing.h"
+#include "sim/scenario/access/revoking.h"
 #include "sim/scenario/apply_backlog.h"
 #include "sim/scenario/departures.h"
 #include "sim/scenario/disk_pressure.h"
@@ -51,6 +53,8 @@ static const struct scenario SCENARIOS[] = {
     {6, UINT64_C(0x434F504945530001), .run_and_count = late_copies_run},
     {8, UINT64_C(0x4D495353494E4701), .run_and_count = missing_keys_run},
     {8, UINT64_C(0x47524F5754480001), .run = growth_run},
+    {8, UINT64_C(0x434C4F53494E4701), .run = closing_run},
+    {8, UINT64_C(0x5245564F4B450001), .run = revoking_run},
 };
 
 static bool is_chosen(uint64_t seed, uint64_t one_seed_in, uint64_t salt)
