@@ -11,8 +11,8 @@ from harness import (QUORATE, Error, Resp, Serve, case, contains, encode, equal,
 WAIT_S = 60
 HTTP_WRITE = (b"PUT /v1/default/mark HTTP/1.1\r\nAuthorization: Basic Zm9ybWVyOmFueQ==\r\n"
               b"Host: localhost\r\nContent-Length: 1\r\n\r\n1")
-HTTP_DROP = (b"DELETE /v1/cluster/keyspaces/kept HTTP/1.1\r\nAuthorization: Basic Zm9ybWVyOmFueQ==\r\n"
-             b"Host: localhost\r\n\r\n")
+HTTP_DROP = (b"DELETE /v1/cluster/keyspaces/kept HTTP/1.1\r\nHost: localhost\r\n"
+             b"Authorization: Basic Zm9ybWVyOmFueQ==\r\n\r\n")
 nodes = Serve(3, options=["--shards", "2"])
 
 
