@@ -247,6 +247,7 @@ def expect_own_keys_only(node):
     with Resp(node.resp(1), WAIT_S) as admin:
         admin.ok("AUTH", "admin", "secret")
         equal(admin.ok("GET", 1), CARD.encode())
+        admin.ok("DEL", 1)
 
 
 def expect_closed(node):
