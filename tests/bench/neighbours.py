@@ -165,7 +165,7 @@ def main():
     parser.add_argument("--clients", type=int, default=8, help="its connections")
     parser.add_argument("--pipeline", type=int, default=1000)
     parser.add_argument("--rounds", type=int, default=2)
-    parser.add_argument("--seconds", type=float, default=1.5, help="of each turn")
+    parser.add_argument("--seconds", type=float, default=1.25, help="of each turn")
     options = parser.parse_args()
     print(probes.machine())
     for part in options.parts:

@@ -266,7 +266,14 @@ void client_print_line(struct buf *out, const struct resp_session *resp, bool is
     } else {
         print_cluster_mode_line(out, resp, now_ms);
     }
+    buf_append_text(out, "\n");
+}
+
+void client_print_listed(struct buf *out, const struct resp_session *resp, bool is_redis_format)
+{
     const uint64_t *counts = resp->session->meter.counts;
+    client_print_line(out, resp, is_redis_format);
+    buf_chop_to(out, buf_size(out) - strlen("\n"));
     buf_append_format(out, " tot-net-in=%" PRIu64 " tot-net-out=%" PRIu64 " tot-cmds=%" PRIu64,
                       counts[USAGE_INPUT_BYTES], counts[USAGE_OUTPUT_BYTES],
                       counts[USAGE_REQUESTS]);

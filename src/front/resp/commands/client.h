@@ -35,9 +35,12 @@ bool client_id_is_local(const struct front *front, uint64_t id);
 struct resp_session *client_find(const struct front *front, uint64_t id);
 const char *client_user_name(const struct resp_session *resp);
 
-/* Appends the connection's line of CLIENT LIST, with Redis's fields or with those of a
+/* Appends the connection's line of CLIENT INFO, with Redis's fields or with those of a
  * listener in cluster mode. */
 void client_print_line(struct buf *out, const struct resp_session *resp, bool is_redis_format);
+/* Likewise for CLIENT LIST, which also has the connection's totals. CLIENT INFO must not: libraries
+ * parse it, and some fail on a field that Redis 7.4 lacks. */
+void client_print_listed(struct buf *out, const struct resp_session *resp, bool is_redis_format);
 /* Prints a block of text. In RESP3 it is a verbatim string as in Redis, except on listeners in
  * cluster mode. */
 void client_print_page(const struct resp_session *resp,

@@ -225,7 +225,7 @@ static void visit(const struct order *order,
         return;
     }
     if (order->command == CMD_CLIENT_LIST) {
-        client_print_line(&outcome->lines, resp, order->is_as_redis);
+        client_print_listed(&outcome->lines, resp, order->is_as_redis);
         outcome->is_too_big = buf_size(&outcome->lines) > room;
     } else if (order->command == CMD_CLIENT_UNBLOCK) {
         outcome->count +=
