@@ -54,10 +54,31 @@ static uint32_t number_of(struct redis_model *model, struct bytes text)
     return stored->number;
 }
 
-static void note_removed(struct redis_model *model, uint32_t key, struct bytes tokens)
+static bool has_copy(const struct redis_model *model,
+                     const struct redis_state *state,
+                     uint32_t key,
+                     struct bytes token)
 {
-    if ((model->copied_names >> key % SEQUENCE_NAMES & 1) == 0) {
-        buf_append(&model->removed, tokens);
+    for (uint32_t other = 0; other < SEQUENCE_KEYS; other++) {
+        const struct bytes text = text_of(model, other != key ? state->values[other] : 0);
+        if (memmem(text.data, text.size, token.data, token.size) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void note_removed(struct redis_model *model,
+                         const struct redis_state *state,
+                         uint32_t key,
+                         struct bytes tokens)
+{
+    const bool is_copied = (model->copied_names >> key % SEQUENCE_NAMES & 1) != 0;
+    for (size_t at = 0; at < tokens.size; at += SEQUENCE_TOKEN_SIZE) {
+        const struct bytes token = bytes_of(tokens.data + at, SEQUENCE_TOKEN_SIZE);
+        if (!is_copied || !has_copy(model, state, key, token)) {
+            buf_append(&model->removed, token);
+        }
     }
 }
 
@@ -72,7 +93,7 @@ static uint32_t count_keys(const struct redis_model *model,
 static uint32_t delete_key(struct redis_model *model, struct redis_state *state, uint32_t key)
 {
     const uint32_t count = count_keys(model, state, key);
-    note_removed(model, key, text_of(model, state->values[key]));
+    note_removed(model, state, key, text_of(model, state->values[key]));
     state->values[key] = 0;
     return count;
 }
@@ -203,7 +224,7 @@ static void run_pop(struct redis_model *model,
     if (shifts) {
         append_text(model, &state->values[step->other], element);
     } else {
-        note_removed(model, key, element);
+        note_removed(model, state, key, element);
     }
 }
 
@@ -216,6 +237,7 @@ static void run_transfer(struct redis_model *model,
         state->values[step->key] != 0 && (!moves || state->values[step->other] == 0);
     reply_number(model, is_done);
     if (is_done) {
+        note_removed(model, state, step->other, text_of(model, state->values[step->other]));
         state->values[step->other] = state->values[step->key];
         state->values[step->key] = moves ? 0 : state->values[step->key];
     }

@@ -21,7 +21,7 @@ struct stored_text;
 struct redis_model {
     uint32_t width;
     struct buf reply; /* The reply to the last command. */
-    /* The tokens that the last command has removed, apart from those of `copied_names`. */
+    /* The tokens that the last command has removed, and that no key has a copy of. */
     struct buf removed;
     uint32_t copied_names; /* A bit for each name whose tokens may also be in another key. */
     /* Private. */
