@@ -39,7 +39,7 @@ void faults_stop(struct host *host, uint64_t down_us)
                                .resign_until_us = world->now_us + DRAIN_US / 2,
                                .drain_until_us = world->now_us + DRAIN_US,
                                .down_us = down_us};
-    node_resign(host->node->groups);
+    node_prepare_stop(host->node);
     host_touch(host);
     fault_ends_after(world, FAULT_STOP, LOOK_US, pack(host));
 }
@@ -65,6 +65,8 @@ void fault_stop_end(struct world *world, uint64_t what)
         return;
     }
     const struct host_stop *stop = &host->stop;
+    node_prepare_stop(host->node);
+    host_touch(host);
     struct node_status status;
     node_status(host->node, &status);
     if (stop->stage == STOP_RESIGNING) {

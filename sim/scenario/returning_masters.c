@@ -514,8 +514,7 @@ static void restart(struct scenario *scenario, node_id victim)
 static void stop(struct scenario *scenario, node_id victim)
 {
     struct node *node = testnet_node(&scenario->testnet, victim);
-    node_resign(node->groups);
-    node_resign_as_master(node->control);
+    node_prepare_stop(node);
     scenario->away |= 1U << victim;
     if (scenario->uses_sentinel) {
         await_condition(scenario, sentinel_has_moved, DRAIN_MS, "Sentinel names a stopping node");

@@ -15,10 +15,12 @@
 #include "node/events.h"
 #include "node/leaderless/rounds/retry.h"
 #include "node/leaderless/shards.h"
+#include "node/links/peer_health.h"
 #include "node/links/peers.h"
 #include "node/raft/checksum/checksum.h"
 #include "node/raft/driver/driver.h"
 #include "node/raft/snapshot/snapshot.h"
+#include "node/router/forward/forward_check.h"
 #include "node/router/lifecycle.h"
 #include "node/router/map/map_change.h"
 #include "node/router/scan/census.h"
@@ -48,6 +50,15 @@ int node_start(const struct node_options *options,
     }
     *out_node = node;
     return Q_OK;
+}
+
+void node_prepare_stop(struct node *node)
+{
+    if (!peer_is_stopping(node->links, node->ctx->self)) {
+        links_begin_stop(node->links);
+        router_announce_stop(node->router);
+    }
+    node_abstain(node->groups);
 }
 
 void node_free(struct node *node)

@@ -46,6 +46,10 @@ int node_start(const struct node_options *options,
                struct node **out_node,
                char *error,
                size_t error_size);
+/* Begins or continues an orderly stop; call it at short intervals until the end. The node gives up
+ * its leaderships and takes no more. Its peers choose other leaders, another master for Sentinel,
+ * and other coordinators of leaderless requests. It still serves. */
+void node_prepare_stop(struct node *node);
 /* Fails all pending requests and frees the node, which may be NULL. No log job may be in flight. */
 void node_free(struct node *node);
 

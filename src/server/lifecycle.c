@@ -1,22 +1,24 @@
 /* Signal handling, periodic housekeeping and orderly shutdown of a running node.
  *
- * On TERM or INT the node first transfers leadership while it still serves. Then it drains: it
- * reads no more requests, answers those it has read, and ends its loop. Each phase has half of
- * drain-ms. A former leader stays a moment longer, because peers may still forward requests to it,
- * and their clients would otherwise get "outcome unknown". A node with leaderless replicas stays
- * for that moment too. A second TERM or INT stops the node at once. HUP reloads certificates and
- * log settings; USR1 logs the node's state.
+ * On TERM or INT the node first transfers leadership while it still serves. If Sentinel named it as
+ * the master, it serves a moment beyond the announcement of its successor, so that its clients hear
+ * of that while they are connected. Then it drains: it reads no more requests, answers those it has
+ * read, and ends its loop. The transfer has half of drain-ms. A former leader stays a moment
+ * longer, because peers may still forward requests to it, and their clients would otherwise get
+ * "outcome unknown". A node with leaderless replicas stays for that moment too. A second TERM or
+ * INT stops the node at once. HUP reloads certificates and log settings; USR1 logs the node's
+ * state.
  *
  * Every cell of a process gets each signal. A drained cell stays until all are drained, because
  * their requests may need its shards. Only the first cell notifies systemd.
  */
+#include "base/min_max.h"
 #include "base/os/clock.h"
 #include "base/os/log.h"
 #include "core/cluster/processes.h"
 #include "node/control/map/handover.h"
 #include "node/control/membership/sentinel_master.h"
 #include "node/leaderless/inspect/replica_status.h"
-#include "node/router/forward/forward_check.h"
 #include "server/directory/removed_data.h"
 #include "server/notify.h"
 #include "server/server_private.h"
@@ -27,7 +29,7 @@
 #include <time.h>
 
 #define HOUSEKEEPING_MS 500
-/* A former leader stays for this many heartbeats, by when all nodes know the new leader. */
+/* A former leader or master stays for this many heartbeats, by when all nodes know the new one. */
 #define STAY_HEARTBEATS 3
 /* Interval at which a stopping node checks whether it is done; no event signals that. */
 #define STOP_LOOK_MS 10
@@ -72,16 +74,38 @@ static void dump_state(struct server *server)
     }
 }
 
-static void start_draining(struct server *server, const struct node_status *status)
+static uint64_t stay_ms(const struct server *server)
 {
-    server->stage = SERVER_DRAINING;
-    const bool coordinates = node_leaderless_count(server->node->leaderless) > 0;
-    if (coordinates) {
-        router_announce_stop(server->node->router);
+    return min_u64((uint64_t)STAY_HEARTBEATS * server->config.node.heartbeat_ms,
+                   server->config.drain_ms / 2);
+}
+
+/* Starts draining once other nodes have taken over, or have not in time. */
+static void await_successors(struct server *server,
+                             const struct node_status *status,
+                             uint64_t now_ms)
+{
+    const struct node *node = server->node;
+    const struct cluster_map *map = node_map(node->ctx);
+    const bool is_alone =
+        status->peer_count <= 1 || (map != NULL && cluster_count_processes(map, NULL) == 1);
+    const bool is_resigning = node_is_resigning(node->groups);
+    server->has_handed_over |= is_resigning;
+    if (!is_alone && now_ms < server->resign_until_ms) {
+        if (node_awaits_sentinel_successor(node->control)) {
+            server->stay_until_ms = now_ms + stay_ms(server);
+        }
+        if (is_resigning) {
+            return;
+        }
     }
-    if ((server->has_handed_over || coordinates) && status->peer_count > 1) {
-        server->stay_until_ms =
-            clock_monotonic_ms() + (uint64_t)STAY_HEARTBEATS * server->config.node.heartbeat_ms;
+    if (now_ms < server->stay_until_ms) {
+        return;
+    }
+    server->stage = SERVER_DRAINING;
+    if ((server->has_handed_over || node_leaderless_count(node->leaderless) > 0) &&
+        status->peer_count > 1) {
+        server->stay_until_ms = now_ms + stay_ms(server);
     }
     server_drain_listeners(server);
 }
@@ -104,9 +128,8 @@ static void start_stopping(struct server *server, int number)
     server->stage = SERVER_RESIGNING;
     server->resign_until_ms = now_ms + server->config.drain_ms / 2;
     server->drain_until_ms = now_ms + server->config.drain_ms;
-    node_resign(server->node->groups);
+    node_prepare_stop(server->node);
     server->has_handed_over = node_is_resigning(server->node->groups);
-    node_resign_as_master(server->node->control);
 }
 
 static bool are_all_drained(struct server *server)
@@ -130,16 +153,9 @@ void server_advance_stop(struct server *server)
     const uint64_t now_ms = clock_monotonic_ms();
     struct node_status status;
     node_status(server->node, &status);
+    node_prepare_stop(server->node);
     if (server->stage == SERVER_RESIGNING) {
-        const struct cluster_map *map = node_map(server->node->ctx);
-        const bool is_alone =
-            status.peer_count <= 1 || (map != NULL && cluster_count_processes(map, NULL) == 1);
-        /* Sentinel must name another master before this node's clients are disconnected. */
-        const bool is_relieved = !node_is_resigning(server->node->groups) &&
-                                 !node_is_sentinel_master(server->node->control);
-        if (is_alone || is_relieved || now_ms >= server->resign_until_ms) {
-            start_draining(server, &status);
-        }
+        await_successors(server, &status, now_ms);
         return;
     }
     const bool is_quiet = server_clients(server) == 0 && status.waiting == 0 &&

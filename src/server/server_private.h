@@ -119,8 +119,8 @@ struct server {
     enum server_stage stage;
     uint64_t resign_until_ms;
     uint64_t drain_until_ms;
-    uint64_t stay_until_ms; /* Draining does not end before this time. */
-    bool has_handed_over;   /* The node handed a leadership over when told to stop. */
+    uint64_t stay_until_ms; /* The stage does not end before this time. */
+    bool has_handed_over;   /* The node has handed a leadership over while stopping. */
     struct server_hooks hooks;
     bool is_log_unlinked; /* The log thread's last job found the files deleted. */
     bool has_set_aside;   /* Old data set aside after a removal still exists (removed_data.h). */

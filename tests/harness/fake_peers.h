@@ -2,6 +2,7 @@
 #ifndef Q_TESTS_HARNESS_FAKE_PEERS_H
 #define Q_TESTS_HARNESS_FAKE_PEERS_H
 
+#include "node/links/peer_health.h"
 #include "node/links/peers.h"
 
 size_t links_peer_count(const struct links *links)
@@ -20,6 +21,12 @@ struct peer *links_peer(const struct links *links, node_id id)
 {
     (void)links, (void)id;
     return NULL;
+}
+
+bool peer_is_stopping(const struct links *links, node_id id)
+{
+    (void)links, (void)id;
+    return false;
 }
 
 #endif

@@ -184,6 +184,9 @@ void raft_campaign(struct raft *raft, bool forced)
     raft_cut_skip_terms(raft);
     raft_draw_election_timeout(raft);
     raft_restart_election_timer(raft);
+    if (raft->abstains && !forced) {
+        return;
+    }
     /* A node whose disk is stuck could win but never commit. A full ring buffer has no room for the
      * new leader's no-op. */
     if (raft_storage_is_stuck(raft) ||

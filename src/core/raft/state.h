@@ -124,6 +124,7 @@ struct raft {
     bool forced_election; /* The election under way was asked for by TIMEOUT_NOW. */
     bool skips_pre_vote;  /* See timer.h. */
     bool is_fenced;       /* Quarantined; see raft_quarantine. */
+    bool abstains;        /* Set by the caller: only TIMEOUT_NOW starts an election here. */
 
     /* Whether the outbox's message at that place waits for the newest SAVE at raft_collect. */
     bool is_gated[RAFT_OUTBOX_MAX];

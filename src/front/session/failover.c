@@ -106,7 +106,9 @@ void failover_turn(struct front *front, uint64_t now_ms)
     if (is_due || front->channels != NULL) {
         follow_master(front, now_ms);
     }
-    if (failover->announce_at_ms != 0 && now_ms >= failover->announce_at_ms) {
+    if (failover->announce_at_ms != 0 &&
+        (now_ms >= failover->announce_at_ms ||
+         peer_is_stopping(front->node->links, failover->announced))) {
         if (failover->master != failover->announced) {
             sentinel_announce(front);
         }

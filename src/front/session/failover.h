@@ -36,7 +36,8 @@ struct node;
 
 /* The delay between a change of master and the events that announce it. Clients whose connection
  * broke reconnect during the delay; ioredis gives up for good if an event arrives while it is
- * connecting. */
+ * connecting. A master that stops in an orderly way still has its clients, and waits for the
+ * events. Those have no delay. */
 #define FAILOVER_ANNOUNCE_MS 1000
 
 /* How many of the names that clients use for the master are remembered. Client libraries ignore

@@ -105,7 +105,7 @@ static unsigned successor_rank(const struct replica *leader, node_id id)
 {
     const struct links *links = leader->groups->links;
     const struct peer *peer = links_peer(links, id);
-    const bool runs = peer != NULL && peer->connected && peer->stopping != peer->incarnation &&
+    const bool runs = peer != NULL && peer->connected &&
                       links_silent_ms(links, id) < leader->raft.config.election_min_ms;
     const bool has_room =
         node_disk_level(leader->groups, id) == DISK_OK && !follower_is_empty(leader, id);
@@ -213,6 +213,7 @@ node_id follower_best_except(const struct replica *leader, node_id excluded)
             (progress->heard_at_ms > 0 &&
              leader->ctx->now_ms < progress->heard_at_ms + raft->config.election_min_ms);
         if (progress->id == raft->config.self || progress->id == excluded || !answers ||
+            peer_is_stopping(leader->groups->links, progress->id) ||
             !raft_configuration_keeps_voter(&raft->configuration, progress->id)) {
             continue;
         }

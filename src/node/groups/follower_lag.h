@@ -34,7 +34,7 @@ bool follower_is_empty(const struct replica *leader, node_id id);
  * otherwise the end of its log. */
 raft_index follower_position(const struct replica *leader, node_id id);
 /* The voter that could serve soonest, ready or not, for a leader that cannot wait. NODE_NONE if
- * none has answered lately. */
+ * none has answered lately, except those that are stopping. */
 node_id follower_best(const struct replica *leader);
 node_id follower_best_except(const struct replica *leader, node_id excluded);
 

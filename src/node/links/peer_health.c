@@ -57,3 +57,17 @@ bool peer_is_stopped(const struct peer *peer)
 {
     return !peer->connected && peer->refused_at_ms > peer->heard_at_ms;
 }
+
+bool peer_is_stopping(const struct links *links, node_id id)
+{
+    const struct peer *peer = links_peer(links, id);
+    if (peer == NULL) {
+        return id == links->ctx->self && links->is_stopping;
+    }
+    return peer->connected && peer->stopping != 0 && peer->stopping == peer->incarnation;
+}
+
+void links_begin_stop(struct links *links)
+{
+    links->is_stopping = true;
+}

@@ -32,5 +32,9 @@ bool peer_answers(const struct node_context *ctx, const struct peer *peer);
 /* Whether the peer's address has refused a connection and the peer has not been heard since: no
  * process runs there. */
 bool peer_is_stopped(const struct peer *peer);
+/* Whether the node, which may be this one, has begun an orderly stop and is still connected. */
+bool peer_is_stopping(const struct links *links, node_id id);
+/* Records that this node has begun an orderly stop. */
+void links_begin_stop(struct links *links);
 
 #endif

@@ -25,6 +25,7 @@ struct links {
     struct upgrade upgrade;
     struct pieces *pieces;         /* Owned. */
     struct broadcasts *broadcasts; /* Owned. */
+    bool is_stopping;
 };
 
 #endif

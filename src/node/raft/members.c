@@ -5,6 +5,8 @@
 #include "node/context/payload.h"
 #include "node/groups/follower_lag.h"
 #include "node/groups/groups.h"
+#include "node/groups/private.h"
+#include "node/links/peer_health.h"
 #include "node/raft/leadership.h"
 #include "node/raft/liveness.h"
 #include "node/raft/private.h"
@@ -57,6 +59,21 @@ void node_resign(struct groups *groups)
     }
 }
 
+void node_abstain(struct groups *groups)
+{
+    for (size_t i = 0; i < groups->replica_count; i++) {
+        struct replica *replica = groups->replicas[i];
+        const struct raft *raft = &replica->raft;
+        if (!raft->abstains || (raft->role != RAFT_LEADER && raft->leader != NODE_NONE)) {
+            replica->has_resigned = false;
+        }
+        replica->raft.abstains = true;
+        if (!replica->has_resigned) {
+            resign_leadership(replica);
+        }
+    }
+}
+
 bool node_is_resigning(const struct groups *groups)
 {
     for (size_t i = 0; i < groups->replica_count; i++) {
@@ -72,7 +89,7 @@ bool node_is_resigning(const struct groups *groups)
 void node_transfer(struct groups *groups, group_id group, node_id to)
 {
     struct replica *replica = groups_replica(groups, group);
-    if (replica != NULL) {
+    if (replica != NULL && !peer_is_stopping(groups->links, to)) {
         (void)raft_transfer(&replica->raft,
                             groups->ctx->env->monotonic_ms(groups->ctx->env->context), to);
         replica_touch(replica);

@@ -130,8 +130,7 @@ static bool is_down(const struct control *control, node_id id)
 {
     const struct peer *peer = links_peer(control->links, id);
     return !node_is_up(control, id) ||
-           (peer != NULL &&
-            (!peer->connected || (peer->stopping != 0 && peer->stopping == peer->incarnation)));
+           (peer != NULL && (!peer->connected || peer_is_stopping(control->links, id)));
 }
 
 static bool has_reported(const struct control *control,

@@ -202,7 +202,7 @@ static void watch_sentinel_shard(struct master_driver *driver)
         !cluster_members_same(&unfit, &driver->sentinel.unfit)) {
         plan_soon(driver);
     }
-    /* A replaced master may be stopping, which only that node knows. So it is treated as if it had
+    /* A replaced master may be stopping without this node knowing. So it is treated as if it had
      * just restarted, and does not get shards back at once. */
     for (size_t i = 0; i < driver->member_count && shard->master != driver->sentinel_record; i++) {
         if (driver->members[i].id == driver->sentinel_record) {

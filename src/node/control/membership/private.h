@@ -87,7 +87,6 @@ struct membership {
     uint64_t masters_version;      /* The map version at master_driver_turn's last call. */
     uint64_t first_turn_at_ms;     /* When master_driver_turn was first called. */
     bool has_current_map;          /* The node's map has caught up with the leader's since start. */
-    bool is_stopping;
 };
 
 #endif

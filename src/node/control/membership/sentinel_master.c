@@ -9,6 +9,7 @@
 #include "node/control/state.h"
 #include "node/groups/disk_space.h"
 #include "node/groups/groups.h"
+#include "node/links/peer_health.h"
 #include "node/links/peers.h"
 
 /* NULL while there is no database 0. */
@@ -85,23 +86,22 @@ struct sentinel_view node_sentinel_view(const struct control *control)
     return view;
 }
 
-void node_resign_as_master(struct control *control)
+static bool stays_up(const struct control *control, node_id id)
 {
-    control->membership->is_stopping = true;
+    return node_takes_clients(control, id) && !peer_is_stopping(control->links, id);
 }
 
-bool node_is_sentinel_master(const struct control *control)
+bool node_awaits_sentinel_successor(const struct control *control)
 {
     const struct cluster_shard *shard = find_shard(control);
     return shard != NULL && shard->master == control->ctx->self &&
-           replicas_that(control, shard, node_takes_clients).count > 1;
+           replicas_that(control, shard, stays_up).count > 0;
 }
 
 bool sentinel_master_is_fit(const struct control *control, node_id id)
 {
-    return node_takes_clients(control, id) && !slow_disk_is_marked(control, id) &&
-           node_disk_level(control->groups, id) == DISK_OK &&
-           !(id == control->ctx->self && control->membership->is_stopping);
+    return stays_up(control, id) && !slow_disk_is_marked(control, id) &&
+           node_disk_level(control->groups, id) == DISK_OK;
 }
 
 /* A leader's messages show its map version, so a node that knows the leader also knows whether it

@@ -29,11 +29,9 @@ struct sentinel_view {
 
 struct sentinel_view node_sentinel_view(const struct control *control);
 
-/* Reports that this node is stopping, so that it has another master recorded in its place. */
-void node_resign_as_master(struct control *control);
-/* Whether the cluster map records this node as the Sentinel shard's master, and another replica
- * could take over. */
-bool node_is_sentinel_master(const struct control *control);
+/* For a node that is stopping: whether the cluster map still records it as the Sentinel shard's
+ * master, although another replica could take over. */
+bool node_awaits_sentinel_successor(const struct control *control);
 
 /* Whether a node is up, is not known to be stopping, and has a disk that is neither slow nor
  * full. */

@@ -66,6 +66,7 @@ static bool can_lead(const struct control *control, const struct replica *replic
     return member != NULL && member->state == CLUSTER_NODE_NORMAL && !member->evicts_leaders &&
            raft_configuration_keeps_voter(&raft->configuration, id) &&
            node_disk_level(control->groups, id) == DISK_OK && follower_is_ready(replica, id) &&
+           !peer_is_stopping(control->links, id) &&
            links_silent_ms(control->links, id) < control->ctx->options.election_min_ms;
 }
 

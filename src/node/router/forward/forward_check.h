@@ -43,8 +43,8 @@ void forward_check_receive(struct router *router,
                            const struct peer_header *header,
                            struct reader *r);
 
-/* Tells the peers to choose other coordinators for leaderless requests. The node should keep
- * running for a moment, to answer the forwarded requests that are on their way. */
+/* Tells the peers that this node is stopping. It should keep running for a moment, to answer the
+ * forwarded requests that are on their way. */
 void router_announce_stop(struct router *router);
 
 #endif

@@ -410,6 +410,87 @@ TEST(a_quiet_leader_can_resign_although_its_followers_have_not_replied_for_long)
     world_close(&world);
 }
 
+/* Only a connected peer counts as stopping. */
+static void open_connected(void)
+{
+    open_quietly();
+    for (node_id id = 1; id <= 3; id++) {
+        node_peer_changed(world.places[id].node, id % 3 + 1, true);
+        node_peer_changed(world.places[id].node, (id + 1) % 3 + 1, true);
+    }
+    world_run_for(&world, 100);
+}
+
+static size_t groups_led_by(node_id id)
+{
+    size_t count = 0;
+    for (group_id group = GROUP_FIRST; group < GROUP_FIRST + GROUPS; group++) {
+        count += raft_at(id, group)->role == RAFT_LEADER ? 1 : 0;
+    }
+    return count;
+}
+
+/* Runs the world while the node is stopping. Returns the most groups that it led at a time. */
+static size_t stop_for(node_id id, int ms)
+{
+    size_t most = 0;
+    for (int i = 0; i < ms / 10; i++) {
+        most = groups_led_by(id) > most ? groups_led_by(id) : most;
+        node_prepare_stop(world.places[id].node);
+        world_run_for(&world, 10);
+    }
+    return most;
+}
+
+TEST(a_stopping_node_gets_no_leadership_by_a_transfer)
+{
+    open_connected();
+    REQUIRE(stop_for(1, 300) > 0 && groups_led_by(1) == 0);
+    for (group_id group = GROUP_FIRST; group < GROUP_FIRST + GROUPS; group++) {
+        node_transfer(world.places[2].node->groups, group, 1);
+    }
+    node_resign(world.places[3].node->groups);
+    EXPECT(stop_for(1, 10000) == 0); /* That outlasts the return of leaders to their places. */
+    EXPECT(groups_led_by(2) + groups_led_by(3) == GROUPS);
+    world_close(&world);
+}
+
+TEST(a_stopping_node_votes_but_stands_for_no_election)
+{
+    open_connected();
+    (void)stop_for(1, 300);
+    REQUIRE(groups_led_by(2) > 0);
+    world_crash(&world, 2, 0);
+    EXPECT(stop_for(1, 5000) == 0 && groups_led_by(3) == GROUPS);
+    world_close(&world);
+}
+
+TEST(a_stopping_node_passes_on_a_leadership_that_was_already_on_its_way)
+{
+    open_connected();
+    node_resign(world.places[2].node->groups);
+    node_resign(world.places[3].node->groups);
+    (void)stop_for(1, 300);
+    EXPECT(groups_led_by(1) == 0 && groups_led_by(2) + groups_led_by(3) == GROUPS);
+    world_close(&world);
+}
+
+TEST(leaders_stay_when_all_nodes_stop)
+{
+    open_connected();
+    for (int i = 0; i < 30; i++) {
+        for (node_id id = 1; id <= 3; id++) {
+            node_prepare_stop(world.places[id].node);
+        }
+        world_run_for(&world, 10);
+    }
+    for (node_id id = 1; id <= 3; id++) {
+        EXPECT(!node_is_resigning(world.places[id].node->groups));
+    }
+    EXPECT(groups_led_by(1) + groups_led_by(2) + groups_led_by(3) == GROUPS);
+    world_close(&world);
+}
+
 TEST(a_node_is_resigning_until_each_group_has_a_new_leader_or_its_transfer_has_timed_out)
 {
     for (int is_cut = 0; is_cut <= 1; is_cut++) {
