@@ -52,6 +52,8 @@ keys          DBSIZE, INFO, KEYS and FLUSHDB in a large keyspace
     tests/bench/keys.py test-all quorate
 long-writes   waits of short writes while another database runs a long one
     tests/bench/long_writes.py test-all quorate
+logins        lost connections and pauses of 200 users on ioredis in six rolling restarts
+    tests/bench/logins.py test-all quorate
 memory        write rates of a container with and without a 256 MB limit (needs root)
     tests/bench/memory.py test-long quorate tools
 neighbours    one user's latency beside another's flood, beside Valkey; the cost of counting by user

@@ -1,6 +1,7 @@
 #include "front/broadcast_receiver.h"
 
 #include "db/pubsub/publication.h"
+#include "front/acl/known_passwords.h"
 #include "front/pubsub/audience.h"
 #include "front/pubsub/inbox.h"
 #include "front/resp/commands/client_admin.h"
@@ -21,6 +22,8 @@ static void receive(void *context, struct bytes message, size_t room, struct buf
         tracking_receive(front, message, answer);
     } else if (tag == BROADCAST_NOTICE_TAG) {
         inbox_note_loss(front, message);
+    } else if (tag == KNOWN_PASSWORDS_TAG) {
+        known_passwords_receive(front->directory, message, answer);
     } else if (tag == SWAP_TAG) {
         swap_gate_receive(front, message, answer);
     } else if (tag == AUDIENCE_TAG) {

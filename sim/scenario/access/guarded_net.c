@@ -43,14 +43,12 @@ static struct password_salt new_salt(void *context)
                                   .iterations = PASSWORD_ITERATIONS};
 }
 
-static struct password_hash hash_password(void *context,
-                                          const struct password_salt *salt,
-                                          struct bytes password)
+static struct password_hash hash_password(void *context, const struct password_job *job)
 {
     (void)context;
     struct password_hash hash = {{0}};
     struct writer w = writer_of(hash.bytes, sizeof hash.bytes);
-    write_u64(&w, hash_bytes_seeded(password, salt->bytes[0]));
+    write_u64(&w, hash_bytes_seeded(job->password, job->salt.bytes[0]));
     return hash;
 }
 
@@ -59,11 +57,18 @@ static void start_hash(void *context, struct password_job *job)
     list_append(&((struct guarded_host *)context)->hash_jobs, &job->link);
 }
 
+static bool withdraw_hash(void *context, struct password_job *job)
+{
+    (void)context;
+    list_remove(&job->link);
+    return true;
+}
+
 static void finish_hash(struct guarded_host *host)
 {
     struct password_job *job = LIST_ITEM(host->hash_jobs.next, struct password_job, link);
     list_remove(&job->link);
-    job->hash = hash_password(host, &job->salt, job->password);
+    job->hash = hash_password(host, job);
     job->done(job);
     testnet_touch(&host->net->testnet, host->place);
 }
@@ -433,7 +438,8 @@ void guarded_power_on(struct guarded_host *host)
                                  .value_size_max = VALUE_SIZE_DEFAULT,
                                  .next_session_id = 1,
                                  .data_directory = "/sim"};
-    const struct password_hasher hasher = {host, new_salt, start_hash, hash_password};
+    const struct password_hasher hasher = {host, new_salt, start_hash, withdraw_hash,
+                                           hash_password};
     (void)directory_new(&host->front, &hasher, false, /* The front end keeps it. */
                         bytes_of_text(host->password != NULL ? host->password : ""));
     const struct gate_host gate_host = {.context = host,

@@ -19,15 +19,25 @@ static struct password_salt new_salt(void *context)
     return (struct password_salt){.bytes = {(uint8_t)prng_next(&worker->prng)}, .iterations = 1};
 }
 
-static struct password_hash hash_password(void *context,
-                                          const struct password_salt *salt,
-                                          struct bytes password)
+static struct password_hash hash_with(const struct password_job *job, uint64_t seed)
 {
-    (void)context;
     struct password_hash hash = {{0}};
     struct writer w = writer_of(hash.bytes, sizeof hash.bytes);
-    write_u64(&w, hash_bytes_seeded(password, salt->bytes[0]));
+    write_u64(&w, hash_bytes_seeded(job->password, seed + job->salt.bytes[0]));
     return hash;
+}
+
+static struct password_hash fingerprint(void *context, const struct password_job *job)
+{
+    (void)context;
+    return hash_with(job, 256);
+}
+
+static bool withdraw(void *context, struct password_job *job)
+{
+    (void)context;
+    list_remove(&job->link);
+    return true;
 }
 
 static void start_job(void *context, struct password_job *job)
@@ -46,7 +56,7 @@ static void finish_job(struct hash_worker *worker)
 {
     struct password_job *job = LIST_ITEM(worker->jobs.next, struct password_job, link);
     list_remove(&job->link);
-    job->hash = hash_password(worker, &job->salt, job->password);
+    job->hash = hash_with(job, 0);
     job->done(job);
 }
 
@@ -61,8 +71,16 @@ void host_access_start(struct host *host)
     worker->host = host;
     prng_init(&worker->prng, options->seed ^ host->incarnation << 32 ^ (uint64_t)host->id << 56);
     list_init(&worker->jobs);
-    const struct password_hasher hasher = {worker, new_salt, start_job, hash_password};
+    const struct password_hasher hasher = {worker, new_salt, start_job, withdraw, fingerprint};
     host->front.directory = directory_new(&host->front, &hasher, false, bytes_of(NULL, 0));
+}
+
+void host_access_turn(struct host *host)
+{
+    static const uint8_t open_cluster[KNOWN_PASSWORDS_KEY_SIZE] = {0};
+    if (host->front.directory != NULL) {
+        known_passwords_turn(host->front.directory, open_cluster);
+    }
 }
 
 void host_access_stop(struct host *host)
@@ -81,6 +99,9 @@ void host_access_stop(struct host *host)
 
 void host_access_hashed(struct host *host)
 {
-    finish_job(host->front.directory->hasher.context);
+    struct hash_worker *worker = host->front.directory->hasher.context;
+    if (!list_is_empty(&worker->jobs)) { /* A job may have been withdrawn. */
+        finish_job(worker);
+    }
     host_touch(host);
 }

@@ -9,6 +9,8 @@ struct host;
  * cluster map. Without a map, which holds the users, access control would delay or refuse commands,
  * and the other workloads do not expect that. */
 void host_access_start(struct host *host);
+/* Must be called after each turn of the front end. */
+void host_access_turn(struct host *host);
 /* Must be called after the last session is freed, while the node still exists. */
 void host_access_stop(struct host *host);
 /* Handler of EVENT_PASSWORD: completes the oldest hashing job. */

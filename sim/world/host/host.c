@@ -338,6 +338,7 @@ void host_turn(struct host *host)
     work_limit_prompt_readers(host);
     host_access_start(host);
     front_turn(&host->front);
+    host_access_turn(host);
     host_follow_links(host);
     damage_observe(host);
     snapshot_corruption_turn(host);

@@ -238,6 +238,7 @@ void directory_free(struct directory *directory)
     Q_CHECK(list_is_empty(&directory->attempts_hashing) && list_is_empty(&directory->changes));
     initial_admin_free(directory->initial);
     acl_log_clear(&directory->acl_log);
+    known_passwords_deinit(&directory->known);
     free_script_rights(directory);
     for (size_t i = 0; i < directory->user_count; i++) {
         heap_free(directory->users[i]->usage);

@@ -20,21 +20,16 @@
 #define Q_FRONT_ACL_DIRECTORY_H
 
 #include "front/acl/acl_log.h"
+#include "front/acl/known_passwords.h"
 #include "front/acl/script_rights.h"
 #include "front/session/session_private.h"
-
-#define KNOWN_PASSWORDS_MAX ((size_t)CLUSTER_USERS_MAX * USER_PASSWORDS_MAX)
-
-struct known_password {
-    struct password_hash fingerprint;
-    struct password_hash hash;
-};
 
 #define WRONG_PASSWORDS_MAX 256
 
 /* A cached wrong password. Zeroed = unused. */
 struct wrong_password {
-    struct known_password password;
+    struct password_hash fingerprint;
+    struct password_hash hash;
     char user[USER_NAME_SIZE]; /* Empty for a name that cannot log in. */
     uint64_t last_use;
 };
@@ -59,8 +54,7 @@ struct directory {
     /* login.c */
     struct list attempts_hashing; /* At most one for each user. */
     struct list attempts_waiting;
-    struct known_password known[KNOWN_PASSWORDS_MAX]; /* Ring buffer of recent correct passwords. */
-    size_t known_count;                               /* Total ever added to `known`. */
+    struct known_passwords known;
     /* Separate from `known`, so that guesses cannot evict correct passwords. */
     struct wrong_password wrong[WRONG_PASSWORDS_MAX];
     uint64_t wrong_uses;

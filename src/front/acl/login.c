@@ -56,21 +56,25 @@ static bool has_current_salt(const struct login_attempt *attempt)
 
 /* ---- the password cache ---- */
 
+static bool is_known(const struct login_attempt *attempt, struct password_hash *out_hash)
+{
+    const struct user *user = user_of(attempt);
+    return user != NULL && known_passwords_find(&attempt->directory->known, &user->record,
+                                                &attempt->fingerprint, out_hash);
+}
+
 static bool recognise(struct login_attempt *attempt)
 {
     struct directory *directory = attempt->directory;
-    for (size_t i = 0; i < directory->known_count && i < KNOWN_PASSWORDS_MAX; i++) {
-        if (password_hash_equal(&directory->known[i].fingerprint, &attempt->fingerprint)) {
-            attempt->job.hash = directory->known[i].hash;
-            return true;
-        }
+    if (is_known(attempt, &attempt->job.hash)) {
+        return true;
     }
     for (size_t i = 0; i < WRONG_PASSWORDS_MAX; i++) {
         struct wrong_password *wrong = &directory->wrong[i];
         if (wrong->last_use != 0 &&
-            password_hash_equal(&wrong->password.fingerprint, &attempt->fingerprint)) {
+            password_hash_equal(&wrong->fingerprint, &attempt->fingerprint)) {
             wrong->last_use = ++directory->wrong_uses;
-            attempt->job.hash = wrong->password.hash;
+            attempt->job.hash = wrong->hash;
             return true;
         }
     }
@@ -85,7 +89,8 @@ static void remember_wrong(const struct login_attempt *attempt)
     for (size_t i = 1; i < WRONG_PASSWORDS_MAX; i++) {
         oldest = directory->wrong[i].last_use < oldest->last_use ? &directory->wrong[i] : oldest;
     }
-    *oldest = (struct wrong_password){.password = {attempt->fingerprint, attempt->job.hash},
+    *oldest = (struct wrong_password){.fingerprint = attempt->fingerprint,
+                                      .hash = attempt->job.hash,
                                       .last_use = ++directory->wrong_uses};
     memcpy(oldest->user, attempt->name, sizeof oldest->user);
 }
@@ -97,13 +102,6 @@ void login_forget_wrong_passwords(struct directory *directory, const char *user)
             directory->wrong[i] = (struct wrong_password){0};
         }
     }
-}
-
-static void cache_password(const struct login_attempt *attempt)
-{
-    struct directory *directory = attempt->directory;
-    directory->known[directory->known_count++ % KNOWN_PASSWORDS_MAX] =
-        (struct known_password){.fingerprint = attempt->fingerprint, .hash = attempt->job.hash};
 }
 
 /* ---- serializing the attempts for one user ---- */
@@ -179,7 +177,7 @@ static void on_hashed(struct password_job *job)
     const struct user *user = user_of(attempt);
     list_remove(&attempt->link);
     if (user != NULL && user_accepts(user, &job->hash)) {
-        cache_password(attempt);
+        known_passwords_add(attempt->directory, &job->hash, &attempt->fingerprint);
     } else if (has_current_salt(attempt)) {
         remember_wrong(attempt);
         throttle_host(attempt);
@@ -196,13 +194,28 @@ static void on_hashed(struct password_job *job)
     heap_free(attempt);
 }
 
+void login_use_known_passwords(struct directory *directory)
+{
+    const struct password_hasher *hasher = &directory->hasher;
+    const struct list *hashing = &directory->attempts_hashing;
+    for (struct list *link = hashing->next; link != hashing;) {
+        struct login_attempt *attempt = attempt_at(link);
+        link = link->next;
+        struct password_hash hash;
+        if (is_known(attempt, &hash) && hasher->withdraw(hasher->context, &attempt->job)) {
+            attempt->job.hash = hash;
+            on_hashed(&attempt->job);
+        }
+    }
+}
+
 /* Derives a fixed salt for a name that cannot log in. Otherwise the response time to a repeated
  * password would reveal which users exist. */
 static struct password_salt salt_of_name(const struct password_hasher *hasher, struct bytes name)
 {
     struct password_salt salt = hasher->new_salt(hasher->context);
     const struct password_hash hash =
-        hasher->fingerprint(hasher->context, &(struct password_salt){0}, name);
+        hasher->fingerprint(hasher->context, &(struct password_job){.password = name});
     memcpy(salt.bytes, hash.bytes, sizeof salt.bytes);
     return salt;
 }
@@ -231,7 +244,7 @@ static struct login_attempt *attempt_new(struct session *session,
         (struct password_job){.salt = user != NULL ? user->record.salt : salt_of_name(hasher, name),
                               .password = bytes_of(attempt->password, password.size),
                               .done = on_hashed};
-    attempt->fingerprint = hasher->fingerprint(hasher->context, &attempt->job.salt, password);
+    attempt->fingerprint = hasher->fingerprint(hasher->context, &attempt->job);
     return attempt;
 }
 

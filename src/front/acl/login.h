@@ -3,9 +3,10 @@
  * DESIGN
  *
  * Hashing a password takes a good part of a second, so a session holds its command until the hasher
- * is done, and then serves it again. Correct passwords are cached by a fast fingerprint, so a
- * connection pool, or HTTP with a password in every request, pays for one hash only. Recent wrong
- * passwords are cached too, so a client that repeats an old password delays nobody.
+ * is done, and then serves it again. Correct passwords are cached by a fast fingerprint
+ * (known_passwords.h), so a connection pool, or HTTP with a password in every request, pays for one
+ * hash at most. Recent wrong passwords are cached too, so a client that repeats an old password
+ * delays nobody.
  *
  * The cache must not make guessing cheap: an attacker could take the lack of an immediate answer to
  * mean "wrong", disconnect, and try the next password. So the attempts for one user are serialized,
@@ -46,6 +47,8 @@ int login_finish(struct session *session, struct bytes name);
 #define LOGIN_BUSY_TEXT "a login from this address has just failed; this one was not looked at"
 /* Forgets the attempt, if there is one. */
 void login_cancel(struct session *session);
+/* Call it when passwords have become known. Ends the attempts that wait for the hash of one. */
+void login_use_known_passwords(struct directory *directory);
 /* Call it when that user has changed or is deleted, so that its mistyped passwords do not stay in
  * memory. */
 void login_forget_wrong_passwords(struct directory *directory, const char *user);

@@ -11,8 +11,7 @@
 /* Length of a SHA-256 digest in lower-case hex. */
 #define PASSWORD_DIGEST_SIZE 64
 
-/* One hash request. Its owner must keep it unchanged until `done`, because a job cannot be
- * cancelled. */
+/* One hash request. Its owner must keep it unchanged until `done`. */
 struct password_job {
     struct password_salt salt;
     struct bytes password; /* Borrowed until `done`. */
@@ -27,10 +26,12 @@ struct password_hasher {
     struct password_salt (*new_salt)(void *context);
     /* Starts the slow hash. `done` is called later, on the front end's thread. */
     void (*start)(void *context, struct password_job *job);
-    /* A fast hash, keyed with a secret of this process, that identifies a password in the cache. */
-    struct password_hash (*fingerprint)(void *context,
-                                        const struct password_salt *salt,
-                                        struct bytes password);
+    /* Withdraws a started job, unless its hash is being computed. Returns true if `done` will not
+     * be called. */
+    bool (*withdraw)(void *context, struct password_job *job);
+    /* A fast hash of the job's salt and password, the same on every node. Guesses can be tested
+     * against it cheaply, so it is never stored. */
+    struct password_hash (*fingerprint)(void *context, const struct password_job *job);
 };
 
 /* Compares in constant time. */

@@ -50,6 +50,7 @@ struct user_change {
     struct password_salt new_salt; /* For a new user, and for one that gets its first #hash. */
     struct password_job job;
     struct password_hash hashes[HASHES_MAX]; /* With job.salt, in the order of the rules. */
+    struct password_hash fingerprints[HASHES_MAX];
     size_t hash_count;
 
     struct map_change proposal;
@@ -196,6 +197,8 @@ static void on_hashed(struct password_job *job)
         release(change);
         return;
     }
+    const struct password_hasher *hasher = &change->directory->hasher;
+    change->fingerprints[change->hash_count] = hasher->fingerprint(hasher->context, job);
     change->hashes[change->hash_count++] = job->hash;
     decide_change(change);
 }
@@ -351,6 +354,9 @@ static void decide_change(struct user_change *change)
 
 static void advance_committed(struct user_change *change)
 {
+    for (size_t i = 0; i < change->hash_count; i++) {
+        known_passwords_add(change->directory, &change->hashes[i], &change->fingerprints[i]);
+    }
     change->deleted_count += change->was_there ? 1 : 0;
     if (change->deletes && ++change->next_name < change->word_count) {
         decide_change(change);

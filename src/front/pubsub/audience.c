@@ -4,6 +4,7 @@
 #include "base/os/heap.h"
 #include "base/text/glob.h"
 #include "db/reply.h"
+#include "front/peer_hash.h"
 #include "front/resp/session.h"
 #include "node/links/broadcast.h"
 #include "node/links/peers.h"
@@ -185,17 +186,6 @@ static void on_done(struct broadcast *broadcast)
     LIST_ITEM(broadcast, struct audience, broadcast)->is_in_flight = false;
 }
 
-static uint64_t hash_of_peers(const struct links *links)
-{
-    uint64_t hash = 1;
-    for (size_t i = 0; i < links_peer_count(links); i++) {
-        const struct peer *peer = links_peer_at(links, i);
-        const uint64_t parts[] = {peer->id, peer->connected ? peer->incarnation : 0};
-        hash = hash_bytes_seeded(bytes_of(parts, sizeof parts), hash);
-    }
-    return hash;
-}
-
 static struct audience *audience_new(const struct front *front)
 {
     struct audience *audience = heap_alloc(sizeof *audience);
@@ -230,7 +220,7 @@ void audience_turn(struct front *front, uint64_t now_ms)
     }
     audience->peers_checked_ms = now_ms;
     /* A peer that has started or reconnected needs all topics. */
-    const uint64_t peers_hash = hash_of_peers(front->node->links);
+    const uint64_t peers_hash = front_hash_peers(front);
     audience->sends_all |= peers_hash != audience->peers_hash;
     audience->peers_hash = peers_hash;
     if (!audience_has_work(front)) {

@@ -84,6 +84,7 @@ void front_stop(struct front *front)
 {
     swap_stop(front);
     audience_stop(front);
+    known_passwords_stop(front->directory);
     script_caches_stop(front);
     topologies_stop(front);
 }

@@ -651,6 +651,10 @@ void gate_turn(struct gate *gate, uint64_t now_ms)
     }
     gate->has_news = false;
     gate->must_share = false;
+    const struct secret *key = !gate->is_closed      ? &NO_KEY
+                               : gate->guard.demands ? gate_secret(gate)
+                                                     : NULL;
+    known_passwords_turn(gate->host.front->directory, key != NULL ? key->bytes : NULL);
 }
 
 const struct peer_guard *gate_guard(const struct gate *gate)

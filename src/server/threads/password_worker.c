@@ -7,42 +7,38 @@
 #include <openssl/hmac.h>
 #include <sys/random.h>
 
-/* Fills `out` with random bytes. Cannot fail, because a node does not start without getrandom. */
-static void draw(uint8_t *out, size_t size)
-{
-    const ssize_t drawn = getrandom(out, size, 0);
-    Q_CHECK(drawn == (ssize_t)size);
-}
-
 static struct password_salt new_salt(void *context)
 {
     (void)context;
     struct password_salt salt = {.iterations = PASSWORD_ITERATIONS};
-    draw(salt.bytes, sizeof salt.bytes);
+    const ssize_t drawn = getrandom(salt.bytes, sizeof salt.bytes, 0);
+    Q_CHECK(drawn == (ssize_t)sizeof salt.bytes); /* A node does not start without getrandom. */
     return salt;
 }
 
-static struct password_hash fingerprint(void *context,
-                                        const struct password_salt *salt,
-                                        struct bytes password)
+/* Returns what is hashed for the job: its password, or that password's SHA-256 in `room`. */
+static struct bytes input_of(const struct password_job *job, char room[PASSWORD_DIGEST_SIZE + 1])
 {
-    const struct password_worker *worker = context;
-    uint8_t key[sizeof worker->key + sizeof salt->bytes];
-    memcpy(key, worker->key, sizeof worker->key);
-    memcpy(key + sizeof worker->key, salt->bytes, sizeof salt->bytes);
-    struct password_hash hash;
-    const uint8_t *made =
-        HMAC(EVP_sha256(), key, sizeof key, password.data, password.size, hash.bytes, NULL);
-    Q_CHECK(made != NULL);
-    return hash;
+    if (job->salt.is_prehashed == 0 || job->is_digest) {
+        return job->password;
+    }
+    uint8_t digest[PASSWORD_DIGEST_SIZE / 2];
+    const int made =
+        EVP_Digest(job->password.data, job->password.size, digest, NULL, EVP_sha256(), NULL);
+    Q_CHECK(made == 1);
+    return bytes_of_text(hex_write(bytes_of(digest, sizeof digest), room));
 }
 
-static struct bytes digest_of(struct bytes password, char out[PASSWORD_DIGEST_SIZE + 1])
+static struct password_hash fingerprint(void *context, const struct password_job *job)
 {
-    uint8_t digest[PASSWORD_DIGEST_SIZE / 2];
-    const int made = EVP_Digest(password.data, password.size, digest, NULL, EVP_sha256(), NULL);
-    Q_CHECK(made == 1);
-    return bytes_of_text(hex_write(bytes_of(digest, sizeof digest), out));
+    (void)context;
+    char digest[PASSWORD_DIGEST_SIZE + 1];
+    const struct bytes input = input_of(job, digest);
+    struct password_hash hash;
+    const uint8_t *made = HMAC(EVP_sha256(), job->salt.bytes, sizeof job->salt.bytes, input.data,
+                               input.size, hash.bytes, NULL);
+    Q_CHECK(made != NULL);
+    return hash;
 }
 
 /* Runs in a thread of libuv's pool. */
@@ -51,9 +47,7 @@ static void hash_running(uv_work_t *work)
     const struct password_worker *worker = work->data;
     struct password_job *job = worker->running;
     char digest[PASSWORD_DIGEST_SIZE + 1];
-    const struct bytes input = job->salt.is_prehashed != 0 && !job->is_digest
-                                   ? digest_of(job->password, digest)
-                                   : job->password;
+    const struct bytes input = input_of(job, digest);
     const int made = PKCS5_PBKDF2_HMAC((const char *)input.data, (int)input.size, job->salt.bytes,
                                        sizeof job->salt.bytes, (int)job->salt.iterations,
                                        EVP_sha256(), sizeof job->hash.bytes, job->hash.bytes);
@@ -100,13 +94,24 @@ static void start(void *context, struct password_job *job)
     }
 }
 
+static bool withdraw(void *context, struct password_job *job)
+{
+    const struct password_worker *worker = context;
+    if (job != worker->running) {
+        list_remove(&job->link);
+    }
+    return job != worker->running;
+}
+
 struct password_hasher password_worker_init(struct password_worker *worker, struct loop *loop)
 {
     *worker = (struct password_worker){.loop = loop, .work.data = worker};
     list_init(&worker->waiting);
-    draw(worker->key, sizeof worker->key);
-    return (struct password_hasher){
-        .context = worker, .new_salt = new_salt, .start = start, .fingerprint = fingerprint};
+    return (struct password_hasher){.context = worker,
+                                    .new_salt = new_salt,
+                                    .start = start,
+                                    .withdraw = withdraw,
+                                    .fingerprint = fingerprint};
 }
 
 void password_worker_stop(struct password_worker *worker)

@@ -17,7 +17,6 @@ struct password_worker {
     uv_work_t work;
     struct password_job *running; /* NULL = none. */
     struct list waiting;
-    uint8_t key[32]; /* HMAC key of password fingerprints. */
 };
 
 /* `worker` must not move until the loop is freed, which waits for the running job. */

@@ -17,13 +17,11 @@ static struct password_salt new_salt(void *context)
     return (struct password_salt){.bytes = {++salt_count}, .iterations = 1};
 }
 
-static struct password_hash fingerprint(void *context,
-                                        const struct password_salt *salt,
-                                        struct bytes password)
+static struct password_hash fingerprint(void *context, const struct password_job *job)
 {
     (void)context;
     struct password_hash hash = {{0}};
-    const uint64_t value = hash_bytes_seeded(password, salt->bytes[0]);
+    const uint64_t value = hash_bytes_seeded(job->password, job->salt.bytes[0]);
     memcpy(hash.bytes, &value, sizeof value);
     return hash;
 }
@@ -38,7 +36,7 @@ static void hash_one(void)
     REQUIRE(!list_is_empty(&jobs));
     struct password_job *job = LIST_ITEM(jobs.next, struct password_job, link);
     list_remove(&job->link);
-    job->hash = fingerprint(NULL, &job->salt, job->password);
+    job->hash = fingerprint(NULL, job);
     job->done(job);
 }
 
@@ -94,7 +92,7 @@ static void as_root(const char *line)
 
 static void open_directory(void)
 {
-    const struct password_hasher hasher = {&jobs, new_salt, start, fingerprint};
+    const struct password_hasher hasher = {&jobs, new_salt, start, NULL, fingerprint};
     (void)directory_new(&bench->front, &hasher, false, bytes_of(NULL, 0));
 }
 
@@ -485,7 +483,7 @@ TEST(the_port_of_a_dialect_has_the_rights_of_default)
 /* Starts the front anew, with a password file. */
 static void restart_with_password(const char *password)
 {
-    const struct password_hasher hasher = {&jobs, new_salt, start, fingerprint};
+    const struct password_hasher hasher = {&jobs, new_salt, start, NULL, fingerprint};
     session_free(connect_from("a:1", SESSION_RESP));
     REQUIRE(bench->node.change == NULL && list_is_empty(&jobs));
     directory_free(bench->front.directory);

@@ -1,0 +1,129 @@
+#!/usr/bin/python3
+"""Rolling restarts of a closed cluster with TLS, under ioredis clients with the migration guide's
+settings: first with one shared user, then with a user for each client. A client's pause is its
+longest wait for an INCR during one rolling restart. It is lost if ioredis gives up, which the
+guide's handler of `end` would hide.
+
+Exits with 1 if a client is lost, or if many users pause over 1.5 times as long as one."""
+import argparse
+import json
+import signal
+import statistics
+import sys
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "e2e"))
+import node_packages  # noqa: E402
+from harness import Process, need, new_directory, wait_until  # noqa: E402
+from helpers.tls_harness import Authority, TlsServe, context  # noqa: E402
+
+LIMIT_S = 120
+RATIO_MAX = 1.5
+
+# After each SIGUSR2 it prints a report, as soon as every client has been served again.
+CLIENTS = """
+const Redis = require('ioredis');
+const { ca, ports, users } = JSON.parse(process.argv[1]);
+const tls = { ca: require('fs').readFileSync(ca) };
+const sleep = ms => new Promise(done => setTimeout(done, ms));
+let lost = 0;
+const clients = users.map(username => {
+  const password = `password of ${username}`;
+  const redis = new Redis({
+    name: 'mymaster', failoverDetector: true,
+    sentinels: ports.map(port => ({ host: '127.0.0.1', port })),
+    username, password, tls, enableTLSForSentinelMode: true,
+    sentinelUsername: username, sentinelPassword: password, sentinelTLS: tls,
+    connectTimeout: 1000, sentinelCommandTimeout: 1000, disconnectTimeout: 500,
+    sentinelReconnectStrategy: () => 1000, socketTimeout: 15000,
+  });
+  redis.on('error', () => {});
+  redis.on('end', () => { lost++; redis.connect().catch(() => {}); });
+  return { redis, pause: 0, servedFrom: 0 };
+});
+clients.forEach(async (client, number) => {
+  for (;;) {
+    const began = Date.now();
+    while (!await client.redis.incr(`visits:${number}`).catch(() => 0)) await sleep(10);
+    client.pause = Math.max(client.pause, Date.now() - began);
+    client.servedFrom = began;
+    await sleep(100 + 100 * Math.random());
+  }
+});
+async function report() {
+  const asked = Date.now();
+  while (clients.some(client => client.servedFrom < asked)) await sleep(20);
+  console.log(JSON.stringify({ lost, pauses: clients.map(client => client.pause) }));
+  lost = 0;
+  clients.forEach(client => { client.pause = 0; });
+}
+process.on('unhandledRejection', () => {});
+process.on('SIGUSR2', report);
+report();
+"""
+
+
+class Cluster(TlsServe):
+    def command(self, node):
+        return super().command(
+            node, listener=f"name=plain,listen=127.0.0.1:{self.standalone(node)},mode=standalone")
+
+
+def await_report(clients, number):
+    lines = wait_until(lambda: clients.stdout().split("\n")[number:-1], LIMIT_S, "clients served")
+    return json.loads(lines[0])
+
+
+def measure(cluster, ca, users, rounds):
+    """Prints a row, and returns the clients that were lost and the median pause."""
+    ports = list(map(cluster.standalone, cluster.all_nodes()))
+    clients = Process([need("node"), "-e", CLIENTS,
+                       json.dumps({"ca": str(ca), "ports": ports, "users": users})],
+                      cluster.directory, f"clients-{len(set(users))}",
+                      env=node_packages.ENVIRONMENT)
+    lost, pauses = 0, []
+    try:
+        await_report(clients, 0)
+        for number in range(1, rounds + 1):
+            for node in cluster.all_nodes():
+                cluster.processes[node].stop()
+                cluster.start(node)
+                cluster.wait_ready([node])
+            clients.send_signal(signal.SIGUSR2)
+            report = await_report(clients, number)
+            lost += report["lost"]
+            pauses += report["pauses"]
+    finally:
+        clients.kill()
+    median = statistics.median(pauses)
+    print(f"{len(set(users)):5} {lost:5} of {len(pauses):<5} {median:10.0f} ms {max(pauses):8} ms",
+          flush=True)
+    return lost, median
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--users", type=int, default=200)
+    parser.add_argument("--rounds", type=int, default=6, help="rolling restarts of three nodes")
+    options = parser.parse_args()
+    node_packages.install()
+    authority, password = Authority(), new_directory() / "password"
+    password.write_text("of admin\n")
+    users = [f"app{number}" for number in range(options.users)]
+    with Cluster(3, context(authority.ca),
+                 [*authority.flags(), "--admin-password-file", password]) as cluster:
+        cluster.start_all()
+        with cluster.client() as admin:
+            wait_until(lambda: admin.command("AUTH", "admin", "of admin") == "OK", LIMIT_S, "admin")
+            for user in users:
+                admin.ok("ACL", "SETUSER", user, "on", f">password of {user}", "~*", "&*", "+@all",
+                         "-@admin")
+        print("users  clients lost   median pause     longest")
+        lost_one, pause_one = measure(cluster, authority.ca, users[:1] * len(users), options.rounds)
+        lost, pause = measure(cluster, authority.ca, users, options.rounds)
+    print(f"{len(users)} users pause {pause / pause_one:.2f} times as long as one")
+    sys.exit(1 if lost_one + lost > 0 or pause > RATIO_MAX * pause_one else 0)
+
+
+if __name__ == "__main__":
+    main()
