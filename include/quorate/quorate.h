@@ -156,9 +156,10 @@ QUORATE_API int quorate_set_keyspace(struct quorate *db, const char *name_or_num
 QUORATE_API int quorate_set_credentials(struct quorate *db, const char *user, const char *password);
 /* Makes all connections TLS. Each node must show a certificate for the host that it is dialled by,
  * from a CA of `ca_file` (NULL: of the system). `cert_file` and `key_file` are a client
- * certificate, or both NULL. The PEM files are read during the call. The first call comes before
- * the first request; later ones replace the files for new connections. If the first fails, the
- * handle sends nothing until one succeeds. Programs that call it and link statically need -lssl
+ * certificate, or both NULL. Without credentials, the handle is the user that is tied to that
+ * certificate, if any. The PEM files are read during the call. The first call comes before the
+ * first request; later ones replace the files for new connections. If the first fails, the handle
+ * sends nothing until one succeeds. Programs that call it and link statically need -lssl
  * -lcrypto. */
 QUORATE_API int quorate_set_tls(struct quorate *db,
                                 const char *ca_file,

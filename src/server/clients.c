@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/min_max.h"
 #include "base/os/log.h"
+#include "front/acl/certificate_login.h"
 #include "front/acl/usage.h"
 #include "front/http/origin.h"
 #include "front/http/overflow.h"
@@ -82,6 +83,11 @@ static void *opened(void *context, struct connection *connection, const char *pe
     connection_print_local(connection, local);
     session_set_socket(session, local, connection_descriptor(connection));
     return session;
+}
+
+static void certified(void *session, const char *names, const char *fault)
+{
+    certificate_login_begin(session, names, fault);
 }
 
 static uint8_t *reserve(void *session, size_t size)
@@ -198,6 +204,7 @@ struct connection_owner clients_owner(
     return (struct connection_owner){
         .context = context,
         .opened = open,
+        .certified = certified,
         .reserve = reserve,
         .added = added,
         .output = output,

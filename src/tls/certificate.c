@@ -1,5 +1,7 @@
 #include "tls/certificate.h"
 
+#include "base/cursor.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <openssl/err.h>
@@ -209,6 +211,48 @@ bool certificate_has_any_name(X509 *certificate, const char *names)
         names += size;
     }
     return false;
+}
+
+static void write_name(struct writer *w, const char *prefix, const ASN1_STRING *name)
+{
+    unsigned char *text = NULL;
+    const int size = ASN1_STRING_to_UTF8(&text, name);
+    /* A common name must not pass for an alternative one. */
+    const bool imitates = prefix[0] == '\0' && size >= 4 &&
+                          (memcmp(text, "dns:", 4) == 0 || memcmp(text, "uri:", 4) == 0);
+    w->failed |= size < 0;
+    write_bytes(w, bytes_of_text(prefix));
+    for (int i = 0; i < size; i++) {
+        char escaped[4];
+        (void)snprintf(escaped, sizeof escaped, "%%%02X", text[i]);
+        const bool is_plain = text[i] > ' ' && text[i] != '%' && text[i] != 0x7f;
+        write_bytes(w, is_plain && !(imitates && i == 3) ? bytes_of(text + i, 1)
+                                                         : bytes_of_text(escaped));
+    }
+    write_u8(w, ' ');
+    OPENSSL_free(text);
+}
+
+void certificate_print_names(X509 *certificate, char *out, size_t size)
+{
+    struct writer w = writer_of((uint8_t *)out, size);
+    const X509_NAME *subject = X509_get_subject_name(certificate);
+    for (int at = X509_NAME_get_index_by_NID(subject, NID_commonName, -1); at >= 0;
+         at = X509_NAME_get_index_by_NID(subject, NID_commonName, at)) {
+        write_name(&w, "", X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)));
+    }
+    GENERAL_NAMES *names = X509_get_ext_d2i(certificate, NID_subject_alt_name, NULL, NULL);
+    for (int i = 0; i < sk_GENERAL_NAME_num(names); i++) {
+        const GENERAL_NAME *name = sk_GENERAL_NAME_value(names, i);
+        if (name->type == GEN_DNS || name->type == GEN_URI) {
+            write_name(&w, name->type == GEN_DNS ? "dns:" : "uri:", name->d.ia5);
+        }
+    }
+    GENERAL_NAMES_free(names);
+    write_u8(&w, 0);
+    if (w.failed) {
+        out[0] = '\0';
+    }
 }
 
 int64_t certificate_expiry(const X509 *certificate)

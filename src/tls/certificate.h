@@ -28,6 +28,10 @@ bool certificate_has_host(X509 *certificate, const char *host);
 /* Whether the certificate is valid for one of the comma-separated `names`. "*.example.com" stands
  * for every name below example.com. */
 bool certificate_has_any_name(X509 *certificate, const char *names);
+/* Writes the names by which a client is known, each followed by a space: the common name, and
+ * "dns:NAME" and "uri:NAME" for alternative names. Blanks, control characters and '%' become %XX.
+ * If they do not all fit, it writes none. */
+void certificate_print_names(X509 *certificate, char *out, size_t size);
 /* The end of the certificate's validity, in Unix seconds. */
 int64_t certificate_expiry(const X509 *certificate);
 

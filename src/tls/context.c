@@ -11,6 +11,9 @@
 #define CIPHERS_1_2 "ECDHE+AESGCM:ECDHE+CHACHA20"
 /* OpenSSL's three default TLS 1.3 suites, the fastest first. */
 #define CIPHERS_1_3 "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256"
+/* A server names its CAs, so that browsers do not offer unrelated certificates to their users. A
+ * whole bundle would make the handshake too large. */
+#define NAMED_CAS_MAX 16
 
 bool tls_is_given(const char *text)
 {
@@ -53,7 +56,9 @@ static bool load_cas(SSL_CTX *ssl, const char *path, char *error, size_t error_s
     certificate_list *cas = certificates_read(path, error, error_size);
     bool is_loaded = cas != NULL;
     for (int i = 0; is_loaded && i < sk_X509_num(cas); i++) {
-        is_loaded = X509_STORE_add_cert(SSL_CTX_get_cert_store(ssl), sk_X509_value(cas, i)) == 1;
+        X509 *ca = sk_X509_value(cas, i);
+        is_loaded = X509_STORE_add_cert(SSL_CTX_get_cert_store(ssl), ca) == 1 &&
+                    (sk_X509_num(cas) > NAMED_CAS_MAX || SSL_CTX_add_client_CA(ssl, ca) == 1);
         if (!is_loaded) {
             (void)snprintf(error, error_size, "cannot use %s: %s", path, tls_last_reason());
         }
@@ -126,6 +131,7 @@ struct tls_context *tls_context_new(const struct tls_settings *settings,
     }
     memcpy(context->peer_names, names, strlen(names) + 1);
     atomic_init(&context->references, 1);
+    context->has_ca_file = tls_is_given(settings->ca);
     context->ssl = SSL_CTX_new(TLS_method());
     context->method = tls_stream_method_new();
     bool is_ready = context->ssl != NULL && context->method != NULL && set_policy(context->ssl);

@@ -13,6 +13,7 @@ struct tls_context {
     BIO_METHOD *method; /* Owned. Connects OpenSSL to a struct tls_io. */
     atomic_size_t references;
     struct tls_expiry expiry;
+    bool has_ca_file;  /* Otherwise it trusts the system's CAs, which identify no client. */
     char peer_names[]; /* Empty = any. */
 };
 

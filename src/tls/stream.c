@@ -21,6 +21,7 @@ struct tls_stream {
     bool is_drained; /* The last read from `io` returned less than was asked for. */
     bool has_ended;  /* Failed or closed. */
     int reason;      /* The errno of that end; 0 = closed by the other side. */
+    int fault;       /* TLS_ACCEPT: why the client's certificate is not valid; 0 = no reason. */
     bool has_io_failed;
     bool is_mid_write; /* OpenSSL holds a record that is not completely written. */
     char error[160];
@@ -116,6 +117,14 @@ static int verify_certificate(int is_valid, X509_STORE_CTX *check)
 {
     const SSL *ssl = X509_STORE_CTX_get_ex_data(check, SSL_get_ex_data_X509_STORE_CTX_idx());
     struct tls_stream *stream = SSL_get_app_data(ssl);
+    if (is_valid != 1 && stream->role == TLS_ACCEPT) {
+        /* The client may have a certificate for another purpose, and log in by a password. */
+        const int fault = X509_STORE_CTX_get_error(check);
+        if (stream->fault == 0) {
+            stream->fault = fault != X509_V_OK ? fault : X509_V_ERR_UNSPECIFIED;
+        }
+        return 1;
+    }
     if (is_valid != 1) {
         (void)snprintf(stream->error, sizeof stream->error, "its certificate is refused: %s",
                        X509_verify_cert_error_string(X509_STORE_CTX_get_error(check)));
@@ -176,6 +185,8 @@ struct tls_stream *tls_stream_new(struct tls_context *context,
     if (role != TLS_ACCEPT) {
         SSL_set_verify(stream->ssl, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT,
                        verify_certificate);
+    } else if (context->has_ca_file) {
+        SSL_set_verify(stream->ssl, SSL_VERIFY_PEER, verify_certificate);
     }
     if (role_dials(role)) {
         SSL_set_connect_state(stream->ssl);
@@ -345,10 +356,25 @@ const char *tls_stream_error(const struct tls_stream *stream)
     return stream->error;
 }
 
+bool tls_stream_identify(const struct tls_stream *stream,
+                         char *out_names,
+                         size_t size,
+                         const char **out_fault)
+{
+    X509 *other = SSL_get0_peer_certificate(stream->ssl);
+    const long fault = stream->fault != 0 ? stream->fault : SSL_get_verify_result(stream->ssl);
+    out_names[0] = '\0';
+    *out_fault = fault != X509_V_OK ? X509_verify_cert_error_string(fault) : NULL;
+    if (other != NULL && fault == X509_V_OK) {
+        certificate_print_names(other, out_names, size);
+    }
+    return other != NULL;
+}
+
 bool tls_stream_is_trusted(const struct tls_stream *stream, const struct tls_context *context)
 {
     X509 *other = SSL_get0_peer_certificate(stream->ssl);
-    if (other == NULL) {
+    if (other == NULL || stream->fault != 0) {
         return stream->role == TLS_ACCEPT;
     }
     X509_STORE_CTX *check = X509_STORE_CTX_new();

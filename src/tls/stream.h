@@ -18,7 +18,7 @@ struct tls_stream;
 enum tls_role {
     TLS_DIAL,             /* Verifies that the server's certificate names the host. */
     TLS_DIAL_NODE,        /* Also verifies that it is a node certificate. */
-    TLS_ACCEPT,           /* Asks for no certificate. */
+    TLS_ACCEPT,           /* Asks for a certificate if there is a CA file, but needs none. */
     TLS_ACCEPT_CERTIFIED, /* Requires a certificate that is valid for a client. */
     TLS_ACCEPT_NODE       /* Requires a node certificate. */
 };
@@ -72,8 +72,15 @@ bool tls_stream_was_closed(const struct tls_stream *stream);
 /* After a failure, returns the cause. In the text, "it" is the other side ("its certificate ...").
  * Borrowed. */
 const char *tls_stream_error(const struct tls_stream *stream);
-/* Whether a newer context accepts the certificate that the other side showed, ignoring its
- * expiry. */
+/* After the handshake: returns whether the other side has shown a certificate. If that is valid,
+ * `out_names` gets its names (certificate_print_names) and *out_fault NULL. Otherwise the names are
+ * empty, and *out_fault is a static text that says why. */
+bool tls_stream_identify(const struct tls_stream *stream,
+                         char *out_names,
+                         size_t size,
+                         const char **out_fault);
+/* Whether a newer context accepts the certificate that the other side showed, ignoring its expiry.
+ * True if it showed no valid one, and needed none. */
 bool tls_stream_is_trusted(const struct tls_stream *stream, const struct tls_context *context);
 
 #endif

@@ -38,15 +38,19 @@ static void append_commands(struct buf *out, const json_t *user)
     }
 }
 
+static void append_rules(struct buf *out, const char *rule, const json_t *names)
+{
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        const char *name = json_string_value(json_array_get(names, i));
+        buf_append_format(out, " %s=%s", rule, name != NULL ? name : "");
+    }
+}
+
 static void append_keys(struct buf *out, const json_t *user, bool is_plain)
 {
     const char *patterns = cluster_text(user, "keys");
-    const json_t *keyspaces = json_object_get(user, "keyspaces");
     buf_append_text(out, patterns[0] != '\0' ? patterns : "-");
-    for (size_t i = 0; i < json_array_size(keyspaces); i++) {
-        const char *name = json_string_value(json_array_get(keyspaces, i));
-        buf_append_format(out, " keyspace=%s", name != NULL ? name : "");
-    }
+    append_rules(out, "keyspace", json_object_get(user, "keyspaces"));
     buf_append_text(out, has_no_keyspace(user) ? " resetkeyspaces" : "");
     buf_append_text(out, cluster_truth(user, "cluster_commands") ? " clustercommands" : "");
     const char *channels = cluster_text(user, "channels");
@@ -67,6 +71,9 @@ static void append_cell(struct buf *out, const json_t *user, const char *field, 
         append_commands(out, user);
     } else {
         table_append_field(out, user, field);
+    }
+    if (strcmp(field, "passwords") == 0) {
+        append_rules(out, "cert", json_object_get(user, "certificates"));
     }
 }
 
@@ -142,7 +149,8 @@ static void explain_limits(const struct cluster_client *client, const json_t *us
     const char *name = cluster_text(user, "name");
     if (!cluster_truth(user, "enabled")) {
         cluster_error(client, "note: %s cannot log in: it is off; the rule `on` enables it", name);
-    } else if (!cluster_truth(user, "nopass") && cluster_number(user, "passwords") == 0) {
+    } else if (!cluster_truth(user, "nopass") && cluster_number(user, "passwords") == 0 &&
+               json_object_get(user, "certificates") == NULL) {
         cluster_error(client, "note: %s cannot log in: it has no password; see --password-stdin",
                       name);
     }
@@ -240,9 +248,9 @@ enum cli_exit user_delete(const struct cluster_client *client, const char *name)
 bool user_default_is_open(const struct cluster_client *client)
 {
     json_t *answer = NULL;
-    credentials_suspend(true);
+    credentials_go_anonymous(true);
     const int status = cluster_ask(client, "GET", "/status", NULL, &answer);
-    credentials_suspend(false);
+    credentials_go_anonymous(false);
     json_decref(answer);
     if (status != 200 && status != 401 && status != 403) { /* 403: admitted, but without INFO. */
         cluster_error(client, "no node says whether it needs a login, so it counts as open");

@@ -20,6 +20,7 @@ struct renewal {
 };
 
 static bool is_suspended;
+static bool is_anonymous;
 static char password_path[PATH_MAX]; /* Empty = the password is not from a file. */
 static const struct renewal *_Atomic newest;
 static pthread_mutex_t rereading = PTHREAD_MUTEX_INITIALIZER;
@@ -119,6 +120,8 @@ void credentials_append_header(struct buf *out)
 {
     struct bytes words[3];
     if (!credentials_command(words)) {
+        /* A request with an Origin is not logged in by the client's certificate. */
+        buf_append_text(out, is_anonymous ? "Origin: null\r\n" : "");
         return;
     }
     struct buf pair = {0};
@@ -152,4 +155,10 @@ void credentials_replace(struct bytes user, struct bytes password)
 void credentials_suspend(bool suspends)
 {
     is_suspended = suspends;
+}
+
+void credentials_go_anonymous(bool goes)
+{
+    is_suspended = goes;
+    is_anonymous = goes;
 }

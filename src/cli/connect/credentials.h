@@ -36,5 +36,8 @@ const char *credentials_hint(int status);
 void credentials_replace(struct bytes user, struct bytes password);
 /* While suspended, no credentials are sent. Must not be called while other threads run. */
 void credentials_suspend(bool suspends);
+/* Like credentials_suspend, but the client's certificate does not log in either. Only for HTTP
+ * requests that read. */
+void credentials_go_anonymous(bool goes);
 
 #endif

@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
+#include "front/acl/certificate_login.h"
 #include "front/acl/http_access.h"
 #include "front/acl/initial_admin.h"
 #include "front/acl/resp_access.h"
@@ -106,8 +107,8 @@ static void recheck_session(struct session *session, const struct user *was_anon
 {
     struct login *login = &session->login;
     const struct user *before = login->user != NULL ? login->user : was_anonymous;
-    bool is_logged_out = false;
-    if (login->user != NULL) {
+    bool is_logged_out = certificate_login_recheck(session);
+    if (login->user != NULL && !login->is_by_certificate) {
         const struct user *user =
             directory_find(session->front->directory, bytes_of_text(before->record.name));
         is_logged_out = user == NULL || !user_accepts(user, &login->proof);

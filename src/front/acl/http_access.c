@@ -2,16 +2,19 @@
 
 #include "base/err.h"
 #include "base/os/binary_text.h"
+#include "front/acl/certificate_login.h"
 #include "front/acl/directory.h"
 #include "front/acl/selectors.h"
 #include "front/http/answer.h"
 #include "front/http/keys/options.h"
 
+#define CHALLENGE "WWW-Authenticate: Basic realm=\"quorate\"\r\n"
+
 static const char scheme[] = "BASIC ";
 
 static bool refuse_login(struct http_session *http, const char *message)
 {
-    buf_append_text(&http->headers, "WWW-Authenticate: Basic realm=\"quorate\"\r\n");
+    buf_append_text(&http->headers, CHALLENGE);
     http_turn_away(http, 401, "unauthorized", message, bytes_of(NULL, 0));
     return false;
 }
@@ -64,7 +67,14 @@ static bool log_in(struct http_session *http, struct bytes header)
 
 static bool refuse_anonymous(struct http_session *http)
 {
-    return refuse_login(http, "authentication required: send user and password (Basic)");
+    struct buf reason = {0};
+    certificate_login_explain(http->session, &reason);
+    buf_trim(&reason, buf_size(&reason) > 0 ? 1 : 0);
+    buf_append_text(&http->headers, CHALLENGE);
+    http_turn_away(http, 401, "unauthorized",
+                   "authentication required: send user and password (Basic)", buf_bytes(&reason));
+    buf_deinit(&reason);
+    return false;
 }
 
 /* A node without a map has no keys and no users. It shows its status only to its initial
@@ -73,10 +83,12 @@ static bool admits_without_map(struct http_session *http, enum http_need need)
 {
     const bool is_closed = front_awaits_users(http->session->front);
     struct bytes header = {0};
-    if (is_closed && !http_header_find(&http->request, "AUTHORIZATION", &header)) {
+    const bool lacks_login =
+        is_closed && !http_header_find(&http->request, "AUTHORIZATION", &header);
+    if (lacks_login && http->session->login.certificate == NULL) {
         return refuse_anonymous(http);
     }
-    if (need == HTTP_NEED_INFO) {
+    if (need == HTTP_NEED_INFO && !lacks_login) {
         return !is_closed || log_in(http, header);
     }
     if ((need != HTTP_NEED_KEYS && !is_closed) || !session_awaits_map(http->session)) {
@@ -144,7 +156,13 @@ static bool admits_usage(struct http_session *http)
 static bool admits(struct http_session *http, enum http_need need)
 {
     struct session *session = http->session;
-    session->login.user = NULL; /* Each request logs in anew: a proxy may serve many users. */
+    certificate_login_resume(session); /* Each request logs in anew: a proxy may serve many. */
+    struct bytes header;
+    if (session->login.is_by_certificate && http_header_find(&http->request, "ORIGIN", &header)) {
+        /* A browser shows its certificate on behalf of any page. */
+        session->login.user = NULL;
+        session->login.is_by_certificate = false;
+    }
     if (!session->front->checks_access || need == HTTP_NEED_NOTHING) {
         /* The last user may have been deleted while this request was held. */
         login_cancel(session);
@@ -153,7 +171,6 @@ static bool admits(struct http_session *http, enum http_need need)
     if (!session->front->directory->has_map) {
         return admits_without_map(http, need);
     }
-    struct bytes header;
     if (http_header_find(&http->request, "AUTHORIZATION", &header) && !log_in(http, header)) {
         return false;
     }
@@ -230,7 +247,7 @@ bool http_access_has_password(struct http_session *http,
 bool http_access_admits_body(struct http_session *http)
 {
     if (http_parser_body_size(&http->parser) <= ANONYMOUS_INPUT_MAX ||
-        !session_is_anonymous(http->session)) {
+        !session_is_anonymous(http->session) || http->session->login.certified != NULL) {
         return true;
     }
     http_begin_early_answer(http);

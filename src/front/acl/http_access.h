@@ -1,4 +1,5 @@
-/* Authenticates HTTP requests (Basic authentication, RFC 7617) and checks their permissions.
+/* Authenticates HTTP requests (Basic authentication, RFC 7617, or the connection's certificate) and
+ * checks their permissions.
  *
  * A request for keys needs the same permissions as the equivalent Redis command. A function that
  * returns false has already sent the error answer. All but http_access_has_password return true

@@ -25,15 +25,15 @@ static bool has_directory(struct http_session *http)
     return true;
 }
 
-/* Returns the names of the user's keyspaces, or JSON null if it may use all. */
-static json_t *make_keyspaces(const struct cluster_user *user)
+/* Returns the names of the user's rules with that sign (rules.h). */
+static json_t *make_names(const struct cluster_user *user, char sign)
 {
-    json_t *names = rules_limit_keyspaces(user) ? json_array() : json_null();
+    json_t *names = json_array();
     const char *rest = user->keys;
     struct bytes name;
-    while (rules_take_pattern(&rest, '=', &name)) {
+    while (rules_take_pattern(&rest, sign, &name)) {
         if (name.size > 0) {
-            http_json_append(names, http_json_of_bytes(name));
+            http_json_append(names, json_text_of(name));
         }
     }
     return names;
@@ -73,7 +73,11 @@ static json_t *make_user(const struct cluster_user *user)
                   json_string(user->level != 0 ? cluster_level_text(user->level) : "default"));
     set_permissions(json, user);
     http_json_set(json, "selectors", make_selectors(user));
-    http_json_set(json, "keyspaces", make_keyspaces(user));
+    http_json_set(json, "keyspaces",
+                  rules_limit_keyspaces(user) ? make_names(user, '=') : json_null());
+    if (rules_have_certificates(user)) {
+        http_json_set(json, "certificates", make_names(user, '@'));
+    }
     if (rules_keep_cluster_commands(user)) {
         http_json_set(json, "cluster_commands", json_true());
     }

@@ -257,6 +257,7 @@ bool login_prepare(struct session *session, struct bytes name, struct bytes pass
     if (login->attempt != NULL) {
         return login->attempt->state == ATTEMPT_DONE;
     }
+    login->lacks_password = password.size == 0;
     const struct user *user = directory_find(session->front->directory, name);
     user = user != NULL && user->record.is_enabled ? user : NULL;
     if ((user != NULL && user->record.takes_any_password) || password.size == 0 ||
@@ -292,11 +293,13 @@ int login_finish(struct session *session, struct bytes name)
     const struct user *user = directory_find(session->front->directory, name);
     const bool is_barred = user != NULL && session->front->directory->initial != NULL &&
                            user_is_anybody(&user->record);
-    const bool is_accepted = user != NULL && !is_barred &&
-                             (has_proof || user->record.takes_any_password) &&
-                             user_accepts(user, proof);
+    const bool is_certified = user != NULL && user == login->certified && login->lacks_password;
+    const bool is_accepted = is_certified || (user != NULL && !is_barred &&
+                                              (has_proof || user->record.takes_any_password) &&
+                                              user_accepts(user, proof));
     if (is_accepted) {
         login->user = user;
+        login->is_by_certificate = is_certified;
         login->proof = *proof;
         login->fingerprint = has_proof ? attempt->fingerprint : none;
     } else {

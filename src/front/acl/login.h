@@ -28,10 +28,15 @@ struct login {
     const struct user *user;    /* Borrowed from the directory, which keeps it up to date. */
     struct password_hash proof; /* Hash of the password; the login lasts while the user has it. */
     struct password_hash fingerprint; /* Fast fingerprint of that password. */
-    struct login_attempt *attempt;    /* Owned; NULL = none. */
+    char *certificate; /* Owned: the names of the client's certificate; NULL = it showed none. */
+    const char *certificate_fault; /* Why that is not valid; NULL = it is. */
+    const struct user *certified;  /* The user that is tied to it, or NULL. Borrowed like `user`. */
+    struct login_attempt *attempt; /* Owned; NULL = none. */
     struct user_change *change; /* The user change that the session waits for; borrowed, or NULL. */
     uint64_t map_until_ms;      /* Deadline of the wait for the first map; 0 = it never waited. */
     bool is_waiting;            /* Waits for a hash or for the map, and will be woken. */
+    bool is_by_certificate;     /* `user` is `certified`, and `proof` does not count. */
+    bool lacks_password;        /* The password of the last login_prepare was empty. */
     struct buf audited; /* Owned: the fields of an HTTP request that is logged when it ends. */
     enum audit_event audited_as;
 };
@@ -42,6 +47,7 @@ struct login {
 bool login_prepare(struct session *session, struct bytes name, struct bytes password);
 /* Returns Q_OK if the session is now logged in as that user. Otherwise the session keeps its user,
  * and the result is Q_ENOTFOUND (wrong user or password) or Q_EBUSY (throttled, so not checked).
+ * An empty password names the user of the session's certificate (certificate_login.h).
  * Without login_prepare, only a user that accepts any password can log in. */
 int login_finish(struct session *session, struct bytes name);
 #define LOGIN_BUSY_TEXT "a login from this address has just failed; this one was not looked at"

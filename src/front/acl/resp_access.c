@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/inline.h"
 #include "db/transaction.h"
+#include "front/acl/certificate_login.h"
 #include "front/acl/directory.h"
 #include "front/acl/resp_permission.h"
 #include "front/acl/selectors.h"
@@ -99,7 +100,9 @@ Q_NOINLINE static enum access_verdict refuse_call(struct call *call)
 
 Q_NOINLINE static enum access_verdict refuse_anonymous(struct call *call)
 {
-    resp_print_error_format(call->out, "NOAUTH", "Authentication required.");
+    buf_append_text(call->out, "-NOAUTH Authentication required.");
+    certificate_login_explain(call->resp->session, call->out);
+    buf_append_text(call->out, "\r\n");
     return refuse_call(call);
 }
 
@@ -109,7 +112,10 @@ Q_NOINLINE static enum access_verdict judge_without_map(struct call *call, bool 
 {
     const struct command *command = call->command;
     if (front_awaits_users(call->resp->session->front) && (command->flags & COMMAND_NO_AUTH) == 0) {
-        return refuse_anonymous(call);
+        if (call->resp->session->login.certificate == NULL) {
+            return refuse_anonymous(call);
+        }
+        logs_in = true; /* The certificate may be that of a user. */
     }
     const struct command *sub =
         call->arg_count > 1 ? commands_find_sub(command, call->args[1]) : NULL;

@@ -57,6 +57,12 @@ static void print_rules(struct buf *out, const struct cluster_user *user)
         buf_append_text(&text, " #");
         append_hash(&text, &user->passwords[i]);
     }
+    const char *rest = user->keys;
+    struct bytes name;
+    while (rules_take_certificate(&rest, &name)) {
+        buf_append_text(&text, " cert=");
+        buf_append(&text, name);
+    }
     buf_append_text(&text, " ");
     append_permissions(&text, user);
     const char *selectors = user->keys;
@@ -67,8 +73,7 @@ static void print_rules(struct buf *out, const struct cluster_user *user)
         buf_append_text(&text, ")");
     }
     buf_append_text(&text, rules_limit_keyspaces(user) ? " resetkeyspaces" : "");
-    const char *rest = user->keys;
-    struct bytes name;
+    rest = user->keys;
     while (rules_take_pattern(&rest, '=', &name)) {
         buf_append_text(&text, name.size > 0 ? " keyspace=" : "");
         buf_append(&text, name);
@@ -118,13 +123,14 @@ void answer_acl_whoami(struct call *call)
     resp_print_text(call->out, client_user_name(call->resp));
 }
 
-static void print_keyspaces(struct buf *out, const struct cluster_user *user)
+/* Prints the names of the user's rules with that sign (rules.h). */
+static void print_names(struct buf *out, const struct cluster_user *user, char sign)
 {
     struct buf names = {0};
     size_t count = 0;
     const char *rest = user->keys;
     struct bytes name;
-    while (rules_take_pattern(&rest, '=', &name)) {
+    while (rules_take_pattern(&rest, sign, &name)) {
         if (name.size > 0) {
             resp_print_bulk(&names, name);
             count++;
@@ -149,6 +155,7 @@ static void print_fields(struct buf *out, int protocol, const struct cluster_use
 {
     resp_print_map(out, protocol,
                    (user->level != 0 ? 7U : 6U) + (rules_limit_keyspaces(user) ? 1U : 0U) +
+                       (rules_have_certificates(user) ? 1U : 0U) +
                        (rules_have_maximum(user) ? (size_t)MAXIMUM_COUNT : 0U));
     resp_print_text(out, "flags");
     resp_print_set(out, protocol,
@@ -182,7 +189,11 @@ static void print_fields(struct buf *out, int protocol, const struct cluster_use
     }
     if (rules_limit_keyspaces(user)) {
         resp_print_text(out, "keyspaces");
-        print_keyspaces(out, user);
+        print_names(out, user, '=');
+    }
+    if (rules_have_certificates(user)) {
+        resp_print_text(out, "certificates");
+        print_names(out, user, '@');
     }
     for (enum maximum i = 0; i < MAXIMUM_COUNT && rules_have_maximum(user); i++) {
         resp_print_text(out, rules_maximum_name(i));

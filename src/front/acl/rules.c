@@ -13,6 +13,7 @@
 
 static const char level_prefix[] = "level=";
 static const char keyspace_prefix[] = "keyspace=";
+static const char certificate_prefix[] = "cert=";
 static const char too_long[] =
     "The rules of a user may have 8191 bytes for keys, channels, keyspaces and selectors and as "
     "many for commands; use wider patterns, or categories";
@@ -208,6 +209,18 @@ static struct bytes after_prefix(struct bytes rule, const char *prefix)
     return bytes_of(rule.data + strlen(prefix), rule.size - strlen(prefix));
 }
 
+static const char *apply_certificate(struct cluster_user *user, struct bytes name)
+{
+    uint8_t word[1 + 255] = {'@'};
+    if (name.size == 0 || name.size >= sizeof word || memchr(name.data, '*', name.size) != NULL ||
+        has_prefix(name, "cn=")) {
+        return "Give a certificate's common name without CN=, or dns:NAME or uri:NAME: 1 to 255 "
+               "bytes, and no pattern";
+    }
+    memcpy(word + 1, name.data, name.size);
+    return add_pattern(user, bytes_of(word, 1 + name.size));
+}
+
 static bool remove_password(struct cluster_user *user, const struct password_hash *hash)
 {
     for (size_t i = 0; i < user->password_count; i++) {
@@ -347,6 +360,10 @@ static const char *apply_word(struct cluster_user *user, struct bytes rule)
         return add_pattern(user, bytes_of_text("="));
     } else if (has_prefix(rule, keyspace_prefix)) {
         return apply_keyspace(user, after_prefix(rule, keyspace_prefix));
+    } else if (bytes_equal_word(rule, "RESETCERTS")) {
+        remove_patterns(user, '@');
+    } else if (has_prefix(rule, certificate_prefix)) {
+        return apply_certificate(user, after_prefix(rule, certificate_prefix));
     } else if (has_prefix(rule, level_prefix)) {
         return apply_level(user, after_prefix(rule, level_prefix));
     } else if (!bytes_equal_word(rule, "SANITIZE-PAYLOAD") &&
@@ -426,6 +443,18 @@ bool rules_take_pattern(const char **text, char sign, struct bytes *out_pattern)
         }
     }
     return false;
+}
+
+bool rules_take_certificate(const char **text, struct bytes *out_name)
+{
+    return rules_take_pattern(text, '@', out_name);
+}
+
+bool rules_have_certificates(const struct cluster_user *user)
+{
+    const char *rest = user->keys;
+    struct bytes unused;
+    return rules_take_certificate(&rest, &unused);
 }
 
 bool rules_limit_channels(const struct cluster_user *user)

@@ -27,6 +27,9 @@ bool rules_have(const char *text, struct bytes rule);
 
 /* Takes the next word with that sign from `text`, and returns it without the sign. */
 bool rules_take_pattern(const char **text, char sign, struct bytes *out_pattern);
+/* Takes the name of the next rule `cert=`, which is stored with the sign '@'. */
+bool rules_take_certificate(const char **text, struct bytes *out_name);
+bool rules_have_certificates(const struct cluster_user *user);
 /* Returns false if the user may use all channels. */
 bool rules_limit_channels(const struct cluster_user *user);
 /* Returns false if the user may use all keyspaces. */

@@ -52,6 +52,7 @@ void user_init(struct user *user, const struct cluster_user *record)
     *user = (struct user){.record = *record,
                           .has_all_keys = rules_have(record->keys, bytes_of_text("~*")),
                           .has_all_channels = !rules_limit_channels(record),
+                          .has_certificates = rules_have_certificates(record),
                           .has_all_keyspaces = !rules_limit_keyspaces(record)};
     const char *rest = record->commands;
     struct bytes rule;

@@ -13,6 +13,7 @@ struct user {
     bool has_all_keys;
     bool has_all_channels;
     bool has_all_keyspaces;
+    bool has_certificates; /* Is tied to names of certificates. */
     /* If false, `commands` omits the commands that reach beyond a keyspace, whatever the rules
      * say. */
     bool has_cluster_commands;
@@ -56,7 +57,7 @@ bool user_includes(const struct user *user, const struct user *other);
 /* Returns whether this is the user `default`, enabled and without a password. Anybody can act as
  * that user, except on a closed node: one with --admin-password-file. */
 bool user_is_anybody(const struct cluster_user *record);
-/* Returns whether the user can log in and run ACL SETUSER. */
+/* Returns whether the user can run ACL SETUSER, and log in without a certificate. */
 bool user_can_change_users(const struct user *user, bool is_node_closed);
 
 #endif

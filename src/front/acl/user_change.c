@@ -2,6 +2,7 @@
 
 #include "base/err.h"
 #include "base/os/heap.h"
+#include "front/acl/certificate_login.h"
 #include "front/acl/revocation.h"
 #include "front/acl/rules.h"
 #include "front/acl/selectors.h"
@@ -153,6 +154,26 @@ static bool locks_out(const struct directory *directory, const struct cluster_us
     return !is_any_left;
 }
 
+/* Returns false after ending the change, if the user cannot have its rules `cert=`. */
+static bool may_have_certificates(struct user_change *change, const struct cluster_user *record)
+{
+    if (!node_has_version(change->directory->front->node->ctx, CLUSTER_VERSION_8)) {
+        end_change(change, Q_EINVAL,
+                   "the rule cert= needs cluster version 8: run quorate upgrade finalize");
+        return false;
+    }
+    const struct cluster_user *rival = certificate_find_rival(change->directory, record);
+    if (rival != NULL) {
+        char text[CLUSTER_ANSWER_TEXT_MAX];
+        (void)snprintf(text, sizeof text,
+                       "the user %s is tied to the same name of a certificate; the rule resetcerts "
+                       "unties it",
+                       rival->name);
+        end_change(change, Q_EINVAL, text);
+    }
+    return rival == NULL;
+}
+
 static void propose(struct user_change *change, const struct cluster_user *record)
 {
     struct node *node = change->directory->front->node;
@@ -166,6 +187,9 @@ static void propose(struct user_change *change, const struct cluster_user *recor
         end_change(change, Q_EINVAL,
                    "nobody would be left who can log in and run ACL SETUSER: make such a user "
                    "first, without maxconnections and maxrate");
+        return;
+    }
+    if (rules_have_certificates(record) && !may_have_certificates(change, record)) {
         return;
     }
     if (!node_sees_majority(node->control)) {

@@ -5,6 +5,7 @@
 #include "base/inline.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
+#include "front/acl/certificate_login.h"
 #include "front/broadcast_receiver.h"
 #include "front/pubsub/inbox.h"
 #include "front/resp/commands/pause.h"
@@ -60,7 +61,7 @@ void resp_session_reset(struct resp_session *resp)
     resp->level = 0;
     resp->max_idle_ms = 0;
     resp->trailing = TRAILING_AS_LISTENER;
-    resp->session->login.user = NULL;
+    certificate_login_resume(resp->session);
     if (!resp->session->meter.is_inner) {
         usage_unbind(resp->session);
     }

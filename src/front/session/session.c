@@ -126,6 +126,7 @@ void session_free(struct session *session)
     ring_session_free(session->ring);
     pipeline_deinit(&session->pipeline);
     buf_deinit(&session->input);
+    heap_free(session->login.certificate);
     list_remove(&session->link);
     Q_CHECK(session->front->session_count > 0);
     session->front->session_count--;

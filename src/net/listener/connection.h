@@ -38,6 +38,9 @@ struct connection_owner {
     /* `peer` is the client's address as text, borrowed. Return NULL to refuse the client, which is
      * then counted and closed. */
     void *(*opened)(void *context, struct connection *connection, const char *peer);
+    /* The client has shown a certificate (tls_stream_identify); no input has come yet. May be
+     * NULL. */
+    void (*certified)(void *session, const char *names, const char *fault);
     /* `reserve` returns room for at least `size` bytes; `added` reports how many bytes were
      * read. */
     uint8_t *(*reserve)(void *session, size_t size);

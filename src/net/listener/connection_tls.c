@@ -24,6 +24,8 @@
 /* While handshakes are queued, one that the node has answered is safe from eviction for this
  * long. */
 #define ANSWER_MS 1000
+/* Room for the names of a client's certificate. */
+#define NAMES_SIZE 4096
 
 static void note_failure(struct connection *connection, const char *reason)
 {
@@ -141,6 +143,17 @@ static void decrypt_input(struct connection *connection)
     }
 }
 
+static void pass_certificate(const struct connection *connection)
+{
+    const struct connection_owner *owner = &connection->listener->options.owner;
+    char names[NAMES_SIZE];
+    const char *fault = NULL;
+    if (owner->certified != NULL && connection->session != NULL &&
+        tls_stream_identify(connection->tls->stream, names, sizeof names, &fault)) {
+        owner->certified(connection->session, names, fault);
+    }
+}
+
 void connection_tls_input(struct connection *connection, struct bytes input)
 {
     if (connection->is_undecided && input.data[0] == TLS_FIRST_BYTE) {
@@ -176,6 +189,7 @@ void connection_tls_feed(struct connection *connection, struct bytes input)
     if (tls->is_established) {
         if (connection->handshake_by_ms != 0) {
             connection->listener->completed_ms = connection->heard_ms;
+            pass_certificate(connection);
         }
         stop_clock(connection);
         decrypt_input(connection);
@@ -189,7 +203,7 @@ bool connection_tls_check(struct connection *connection, uint64_t now_ms)
         note_failure(connection, "the handshake took too long");
         return false;
     }
-    if (connection->tls == NULL || listener->options.tls_role == TLS_ACCEPT ||
+    if (connection->tls == NULL ||
         connection->tls->generation == listener->options.tls->generation ||
         listener->revalidations_left == 0) {
         return true;

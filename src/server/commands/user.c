@@ -80,7 +80,8 @@ static const struct subcommand subcommands[] = {
 
 const struct subcommands user_command = {
     .name = "user",
-    .purpose = "Manages users. Every command logs in with QUORATE_USER and QUORATE_PASSWORD.",
+    .purpose = "Manages users. Every command logs in with QUORATE_USER and QUORATE_PASSWORD, or "
+               "by --tls-cert.",
     .subcommands = subcommands,
     .count = COUNT(subcommands),
 };

@@ -38,14 +38,18 @@ static bool has_serving_options(const struct options *options)
            options_is_set(options, "tls-serving-key");
 }
 
-/* tls-ca alone does not count: QUORATE_TLS_CA is also how the other commands find the CA. */
+/* QUORATE_TLS_CA does not count, because it is also how the other commands find the CA. */
+static bool has_own_ca(const struct options *options)
+{
+    return options_is_set(options, "tls-ca") &&
+           strcmp(options_origin(options, "tls-ca"), "QUORATE_TLS_CA") != 0;
+}
+
 static bool is_wanted(const struct options *options)
 {
     return has_node_options(options) || has_serving_options(options) ||
            options_switch(options, "tls-client-auth") ||
-           strcmp(options_text(options, "tls-mode"), OPTION_AUTO) != 0 ||
-           (options_is_set(options, "tls-ca") &&
-            strcmp(options_origin(options, "tls-ca"), "QUORATE_TLS_CA") != 0);
+           strcmp(options_text(options, "tls-mode"), OPTION_AUTO) != 0 || has_own_ca(options);
 }
 
 static bool read_paths(const struct options *options,
@@ -60,7 +64,7 @@ static bool read_paths(const struct options *options,
         return false;
     }
     if (has_serving_options(options) && !has_node_options(options)) {
-        return !config->checks_clients ||
+        return (!config->checks_clients && !has_own_ca(options)) ||
                read_path(options, "tls-ca", "tls-client-auth needs the CAs of the clients",
                          config->ca, error, size);
     }

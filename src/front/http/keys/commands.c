@@ -5,6 +5,7 @@
 #include "base/os/binary_text.h"
 #include "base/os/heap_array.h"
 #include "db/command_options.h"
+#include "front/acl/certificate_login.h"
 #include "front/http/answer.h"
 #include "front/http/json_text.h"
 #include "front/http/keys/command_filter.h"
@@ -354,6 +355,7 @@ static void start_commands(struct http_session *http,
     session_set_listener(inner, &commands->listener);
     inner->meter.is_inner = true;
     failed_writes_pass_on(outer, inner);
+    certificate_login_inherit(inner, outer);
     inner->login.user = outer->login.user;
     inner->login.proof = outer->login.proof;
     inner->resp->keyspace = keyspace->id;

@@ -1,5 +1,6 @@
 /* front/acl through sessions, on a fake node and with a hasher that works when it is told to. */
 #include "base/hash.h"
+#include "front/acl/certificate_login.h"
 #include "front/acl/directory.h"
 #include "front/acl/resp_access.h"
 #include "harness/cluster_maps.h"
@@ -153,6 +154,30 @@ TEST(no_command_but_four_is_served_without_login_or_permission)
         }
     }
     EXPECT(open_count == 4 && bench->node.submitted == 0);
+    end();
+}
+
+TEST(a_certificate_can_be_tied_to_a_user_only_from_cluster_version_8)
+{
+    begin(SESSION_RESP);
+    EXPECT(says("AUTH root any\r\nACL SETUSER app cert=shop", "needs cluster version 8"));
+    bench->node.map->cluster_version = CLUSTER_VERSION_8;
+    EXPECT(says("ACL SETUSER app cert=shop", "+OK"));
+    session_free(connect_from("a:1", SESSION_RESP));
+    certificate_login_begin(bench->session, "dns:shop.example shop ", NULL);
+    EXPECT(says("ACL WHOAMI", "app") && says("GET @shop", "-NOPERM"));
+    end();
+}
+
+TEST(an_anonymous_transaction_is_discarded_when_its_certificate_is_tied)
+{
+    begin(SESSION_RESP);
+    bench->node.map->cluster_version = CLUSTER_VERSION_8;
+    as_root("ACL SETUSER default on");
+    certificate_login_begin(bench->session, "shop ", NULL);
+    EXPECT(says("MULTI\r\nSET b x", "+QUEUED"));
+    as_root("ACL SETUSER app cert=shop");
+    EXPECT(says("EXEC", "-EXECABORT") && says("ACL WHOAMI", "app") && bench->node.submitted == 0);
     end();
 }
 
