@@ -274,6 +274,21 @@ TEST(its_expiring_values_survive_while_timestamps_are_ahead_of_their_expiry)
     }
 }
 
+TEST(the_writes_of_a_node_that_ran_alone_with_a_fast_clock_are_handed_over)
+{
+    begin(false);
+    struct leaderless_shards *shards = loose_node(leaver)->leaderless;
+    median_clock_raise_stamps(&shards->clock, shards->ctx->now_ms,
+                              leaderless_clock_now_ms(shards) + 3600000);
+    loose_set(leaver, LEVEL_ONE, "k", "ahead");
+    remove_leaver();
+    return_and_stop();
+    EXPECT(loose_holds(other, LEVEL_ALL, "k", "ahead"));
+    loose_set(other, LEVEL_ALL, "k", "later");
+    EXPECT(loose_holds(other, LEVEL_ALL, "k", "later"));
+    loose_close();
+}
+
 TEST(a_late_node_sets_its_writes_aside_and_any_member_can_merge_them)
 {
     begin(true);
