@@ -182,6 +182,13 @@ void losses_forfeit(struct testbed *bed, node_id place)
     const uint64_t node = losses->views[place].self;
     testbed_trace(bed, "host %u is forfeited", place);
     losses->forfeited |= node;
+    uint64_t replicas = 0;
+    for (size_t key = 0; key < ROUND_KEYS; key++) {
+        replicas |= losses->views[place].replicas[key];
+    }
+    bed->round.has_lost_stamps |= bed->had_fast_clock &&
+                                  (bed->round.wiped & host_bit(place)) != 0 &&
+                                  (replicas & ~losses->forfeited) == 0;
     for (node_id viewer = 1; viewer <= TESTBED_HOSTS; viewer++) {
         const struct losses_view *view = &losses->views[viewer];
         /* A replica that is leaving may already have moved its keys to the forfeited one. */

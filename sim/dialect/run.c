@@ -67,6 +67,10 @@ static void end_round(struct testbed *bed,
                       uint32_t values[ROUND_KEYS])
 {
     convergence_await(bed);
+    /* Metadata that names destroyed writes, at times that no node has reached, gets 503. */
+    for (size_t i = 0; i < DIALECT_CLIENTS && bed->round.has_lost_stamps; i++) {
+        buf_clear(&clients->each[i].metadata);
+    }
     dialect_clients_read_all(bed, clients, values);
     losses_conclude(bed);
     write_order_check(&bed->order);

@@ -64,9 +64,10 @@ struct testbed_round {
     node_id absent;      /* The host that is away while all members are replaced. */
     bool is_healed;      /* The faults and the repairs have ended. */
     bool has_commands;
-    bool has_unanswered; /* Some command has had no definite answer. */
-    bool has_partition;  /* A partition is in force. */
-    uint32_t evictors;   /* Hosts that were sent a command that may evict. */
+    bool has_unanswered;  /* Some command has had no definite answer. */
+    bool has_partition;   /* A partition is in force. */
+    bool has_lost_stamps; /* All replicas were wiped while timestamps may have been ahead. */
+    uint32_t evictors;    /* Hosts that were sent a command that may evict. */
     /* Indexed by a set of silent hosts: which of them would block a command that may evict. */
     uint32_t blockers[TESTBED_HOST_SETS];
 };
@@ -89,7 +90,8 @@ struct testbed {
     bool has_sole_replicas;
     bool has_gone_alone; /* A host was forced into a single-node cluster, with a new id. */
     bool has_forked_map; /* The run has made two live maps on purpose (replacement.h). */
-    uint32_t undecided;  /* Hosts whose addition or removal has had no definite answer. */
+    bool had_fast_clock;
+    uint32_t undecided; /* Hosts whose addition or removal has had no definite answer. */
     struct testbed_host hosts[TESTBED_HOSTS + 1];
     struct testbed_round round;
     struct write_order order;

@@ -148,10 +148,12 @@ static void check_view(struct testbed *bed, const uint32_t values[ROUND_KEYS])
         violation_report(&bed->violation, "view", "host %u counts %" PRId64 " of %" PRId64 " keys",
                          place, keys, driver_count_keys(values));
     }
-    /* A node counts as cut off for some seconds after its links are back. */
+    /* A node counts as cut off for some seconds after its links are back. One whose addition had no
+     * definite answer may have joined since the cluster converged. */
     const uint64_t until_ms = testbed_now(bed) + 5000;
     while (!testbed_has_failed(bed) &&
-           http_trip_get_number(bed, place, "/view", "view") != hosts_count(bed->members)) {
+           http_trip_get_number(bed, place, "/view", "view") !=
+               hosts_count(bed->members | (bed->undecided & hosts_in_cluster(bed)))) {
         if (testbed_now(bed) >= until_ms) {
             violation_report(&bed->violation, "view",
                              "the view of host %u does not have all members", place);
