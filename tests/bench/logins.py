@@ -4,7 +4,8 @@ settings: first with one shared user, then with a user for each client. A client
 longest wait for an INCR during one rolling restart. It is lost if ioredis gives up, which the
 guide's handler of `end` would hide.
 
-Exits with 1 if a client is lost, or if many users pause over 1.5 times as long as one."""
+Exits with 1 if a client is lost, or if many users pause over 1.5 times as long as one, in the median
+or the 99th percentile."""
 import argparse
 import json
 import signal
@@ -75,7 +76,7 @@ def await_report(clients, number):
 
 
 def measure(cluster, ca, users, rounds):
-    """Prints a row, and returns the clients that were lost and the median pause."""
+    """Prints a row, and returns the clients that were lost and the median and p99 of the pauses."""
     ports = list(map(cluster.standalone, cluster.all_nodes()))
     clients = Process([need("node"), "-e", CLIENTS,
                        json.dumps({"ca": str(ca), "ports": ports, "users": users})],
@@ -95,10 +96,10 @@ def measure(cluster, ca, users, rounds):
             pauses += report["pauses"]
     finally:
         clients.kill()
-    median = statistics.median(pauses)
-    print(f"{len(set(users)):5} {lost:5} of {len(pauses):<5} {median:10.0f} ms {max(pauses):8} ms",
-          flush=True)
-    return lost, median
+    median, p99 = statistics.median(pauses), statistics.quantiles(pauses, n=100)[-1]
+    print(f"{len(set(users)):5} {lost:5} of {len(pauses):<5} {median:10.0f} ms {p99:6.0f} ms "
+          f"{max(pauses):8} ms", flush=True)
+    return lost, (median, p99)
 
 
 def main():
@@ -118,11 +119,12 @@ def main():
             for user in users:
                 admin.ok("ACL", "SETUSER", user, "on", f">password of {user}", "~*", "&*", "+@all",
                          "-@admin")
-        print("users  clients lost   median pause     longest")
+        print("users  clients lost   median pause       p99     longest")
         lost_one, pause_one = measure(cluster, authority.ca, users[:1] * len(users), options.rounds)
         lost, pause = measure(cluster, authority.ca, users, options.rounds)
-    print(f"{len(users)} users pause {pause / pause_one:.2f} times as long as one")
-    sys.exit(1 if lost_one + lost > 0 or pause > RATIO_MAX * pause_one else 0)
+    ratios = [many / one for many, one in zip(pause, pause_one)]
+    print(f"{len(users)} users pause {ratios[0]:.2f} times as long as one; p99: {ratios[1]:.2f}")
+    sys.exit(1 if lost_one + lost > 0 or max(ratios) > RATIO_MAX else 0)
 
 
 if __name__ == "__main__":

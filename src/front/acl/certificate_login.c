@@ -1,43 +1,60 @@
 #include "front/acl/certificate_login.h"
 
-#include "base/os/heap.h"
+#include "base/os/heap_array.h"
 #include "front/acl/directory.h"
 #include "front/acl/rules.h"
 
-struct match {
-    const struct user *user; /* The last one found. */
-    size_t count;
-    bool has_ties; /* Any user is tied to a name. */
+#include <stdlib.h>
+
+struct certificate_tie {
+    struct bytes name; /* In the user's record. */
+    const struct user *user;
 };
 
-static bool is_tied(const struct cluster_user *user, const char *names)
+struct match {
+    const struct user *user; /* NULL = none. */
+    bool is_ambiguous;
+};
+
+static int compare_ties(const void *a, const void *b)
 {
-    const char *rest = user->keys;
-    struct bytes name;
-    while (rules_take_certificate(&rest, &name)) {
-        if (rules_have(names, name)) {
-            return true;
+    return bytes_compare(((const struct certificate_tie *)a)->name,
+                         ((const struct certificate_tie *)b)->name);
+}
+
+/* Returns a user that is tied to the name, other than the one called `except`; NULL = none. */
+static const struct user *find_tied(const struct directory *directory,
+                                    struct bytes name,
+                                    const char *except)
+{
+    const struct certificate_tie *ties = directory->ties;
+    size_t at = LOWER_BOUND(i, directory->tie_count, bytes_compare(ties[i].name, name) < 0);
+    for (; at < directory->tie_count && bytes_equal(ties[at].name, name); at++) {
+        if (strcmp(ties[at].user->record.name, except) != 0) {
+            return ties[at].user;
         }
     }
-    return false;
+    return NULL;
+}
+
+static bool may_log_in(const struct session *session)
+{
+    const struct directory *directory = session->front->directory;
+    return session->login.certificate != NULL && directory != NULL && directory->has_map &&
+           directory->tie_count > 0 && !directory->is_open_to_all;
 }
 
 /* Disabled users count too, so that disabling one never gives its clients the rights of another. */
 static struct match find_users(const struct session *session)
 {
     const struct directory *directory = session->front->directory;
-    const char *names = session->login.certificate;
+    const char *rest = may_log_in(session) ? session->login.certificate : "";
     struct match match = {0};
-    if (names == NULL || directory == NULL || !directory->has_map || directory->is_open_to_all) {
-        return match;
-    }
-    for (size_t i = 0; i < directory->user_count; i++) {
-        const struct user *user = directory->users[i];
-        match.has_ties |= user->has_certificates;
-        if (user->has_certificates && is_tied(&user->record, names)) {
-            match.user = user;
-            match.count++;
-        }
+    struct bytes name;
+    while (rules_take(&rest, &name)) {
+        match.user = match.user != NULL ? match.user : find_tied(directory, name, "");
+        match.is_ambiguous |=
+            match.user != NULL && find_tied(directory, name, match.user->record.name) != NULL;
     }
     return match;
 }
@@ -45,7 +62,8 @@ static struct match find_users(const struct session *session)
 static const struct user *find_user(const struct session *session)
 {
     const struct match match = find_users(session);
-    return match.count == 1 && match.user->record.is_enabled ? match.user : NULL;
+    return match.user != NULL && !match.is_ambiguous && match.user->record.is_enabled ? match.user
+                                                                                      : NULL;
 }
 
 static void keep_names(struct login *login, const char *names)
@@ -74,8 +92,8 @@ void certificate_login_inherit(struct session *session, const struct session *fr
 void certificate_login_resume(struct session *session)
 {
     struct login *login = &session->login;
-    login->user = login->certified;
-    login->is_by_certificate = login->certified != NULL;
+    login->user = login->ignores_certificate ? NULL : login->certified;
+    login->is_by_certificate = login->user != NULL;
 }
 
 bool certificate_login_recheck(struct session *session)
@@ -97,8 +115,7 @@ bool certificate_login_recheck(struct session *session)
 void certificate_login_explain(const struct session *session, struct buf *out)
 {
     const struct login *login = &session->login;
-    const struct match match = find_users(session);
-    if (!match.has_ties) {
+    if (!may_log_in(session)) {
         return;
     }
     buf_append_text(out, " The client's certificate ");
@@ -106,7 +123,7 @@ void certificate_login_explain(const struct session *session, struct buf *out)
         buf_append_format(out, "is refused: %s.", login->certificate_fault);
     } else if (login->certified != NULL) {
         buf_append_text(out, "does not count for a request with an Origin.");
-    } else if (match.count > 1) {
+    } else if (find_users(session).is_ambiguous) {
         buf_append_text(out, "has the names of several users.");
     } else {
         buf_append_format(out, "has no name that an enabled user is tied to: %.200s",
@@ -117,22 +134,30 @@ void certificate_login_explain(const struct session *session, struct buf *out)
 const struct cluster_user *certificate_find_rival(const struct directory *directory,
                                                   const struct cluster_user *user)
 {
-    struct buf names = {0};
     const char *rest = user->keys;
     struct bytes name;
     while (rules_take_certificate(&rest, &name)) {
-        buf_append(&names, name);
-        buf_append_text(&names, " ");
-    }
-    buf_append(&names, bytes_of("", 1));
-    const struct cluster_user *rival = NULL;
-    for (size_t i = 0; i < directory->user_count && rival == NULL; i++) {
-        const struct user *other = directory->users[i];
-        if (other->has_certificates && strcmp(other->record.name, user->name) != 0 &&
-            is_tied(&other->record, (const char *)buf_bytes(&names).data)) {
-            rival = &other->record;
+        const struct user *rival = find_tied(directory, name, user->name);
+        if (rival != NULL) {
+            return &rival->record;
         }
     }
-    buf_deinit(&names);
-    return rival;
+    return NULL;
+}
+
+void certificate_index_users(struct directory *directory)
+{
+    directory->tie_count = 0;
+    for (size_t i = 0; i < directory->user_count; i++) {
+        const struct user *user = directory->users[i];
+        const char *rest = user->has_certificates ? user->record.keys : "";
+        struct bytes name;
+        while (rules_take_certificate(&rest, &name)) {
+            ARRAY_RESERVE(directory->ties, directory->tie_count, directory->tie_capacity, 16);
+            directory->ties[directory->tie_count++] = (struct certificate_tie){name, user};
+        }
+    }
+    if (directory->tie_count > 0) {
+        qsort(directory->ties, directory->tie_count, sizeof *directory->ties, compare_ties);
+    }
 }

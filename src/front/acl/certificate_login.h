@@ -31,5 +31,7 @@ void certificate_login_explain(const struct session *session, struct buf *out);
 /* Returns another user that is tied to one of the names of `user`, or NULL. Borrowed. */
 const struct cluster_user *certificate_find_rival(const struct directory *directory,
                                                   const struct cluster_user *user);
+/* Call when the directory has new users, before any session is rechecked. */
+void certificate_index_users(struct directory *directory);
 
 #endif

@@ -68,6 +68,7 @@ static void install(struct directory *directory, struct user **users, size_t cou
     for (size_t i = 0; i < count; i++) {
         users[i]->index = i;
     }
+    certificate_index_users(directory);
     const struct user *of_default = find_user(directory, bytes_of_text(USER_DEFAULT));
     Q_CHECK(of_default != NULL);
     const bool is_open = user_is_anybody(&of_default->record);
@@ -246,6 +247,7 @@ void directory_free(struct directory *directory)
         heap_free(directory->users[i]);
     }
     heap_free(directory->users);
+    heap_free(directory->ties);
     heap_free(directory);
 }
 

@@ -59,6 +59,10 @@ struct directory {
     struct wrong_password wrong[WRONG_PASSWORDS_MAX];
     uint64_t wrong_uses;
 
+    struct certificate_tie *ties; /* Owned; sorted by name (certificate_login.c). */
+    size_t tie_count;
+    size_t tie_capacity;
+
     struct list throttled; /* The usages that have waiting sessions (usage.c). */
     struct list changes;   /* The changes in progress (user_change.c). */
     struct audit_limit audit_limits[AUDIT_EVENT_COUNT];

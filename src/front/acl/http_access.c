@@ -156,13 +156,11 @@ static bool admits_usage(struct http_session *http)
 static bool admits(struct http_session *http, enum http_need need)
 {
     struct session *session = http->session;
-    certificate_login_resume(session); /* Each request logs in anew: a proxy may serve many. */
     struct bytes header;
-    if (session->login.is_by_certificate && http_header_find(&http->request, "ORIGIN", &header)) {
-        /* A browser shows its certificate on behalf of any page. */
-        session->login.user = NULL;
-        session->login.is_by_certificate = false;
-    }
+    /* A browser shows its certificate on behalf of any page. */
+    session->login.ignores_certificate =
+        session->login.certificate != NULL && http_header_find(&http->request, "ORIGIN", &header);
+    certificate_login_resume(session); /* Each request logs in anew: a proxy may serve many. */
     if (!session->front->checks_access || need == HTTP_NEED_NOTHING) {
         /* The last user may have been deleted while this request was held. */
         login_cancel(session);

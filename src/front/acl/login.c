@@ -293,7 +293,8 @@ int login_finish(struct session *session, struct bytes name)
     const struct user *user = directory_find(session->front->directory, name);
     const bool is_barred = user != NULL && session->front->directory->initial != NULL &&
                            user_is_anybody(&user->record);
-    const bool is_certified = user != NULL && user == login->certified && login->lacks_password;
+    const bool is_certified = user != NULL && user == login->certified && login->lacks_password &&
+                              !login->ignores_certificate;
     const bool is_accepted = is_certified || (user != NULL && !is_barred &&
                                               (has_proof || user->record.takes_any_password) &&
                                               user_accepts(user, proof));

@@ -36,6 +36,7 @@ struct login {
     uint64_t map_until_ms;      /* Deadline of the wait for the first map; 0 = it never waited. */
     bool is_waiting;            /* Waits for a hash or for the map, and will be woken. */
     bool is_by_certificate;     /* `user` is `certified`, and `proof` does not count. */
+    bool ignores_certificate;   /* For the current HTTP request. */
     bool lacks_password;        /* The password of the last login_prepare was empty. */
     struct buf audited; /* Owned: the fields of an HTTP request that is logged when it ends. */
     enum audit_event audited_as;

@@ -132,7 +132,10 @@ def over_http():
     equal(http("/v1/cluster/users")[0], 403)
     equal(http("/v1/cluster/users", headers=basic("admin:of admin"))[0], 200)
     equal(http("/v1/default/billing:2", headers=basic("admin:wrong"))[0], 401)
-    equal(http("/v1/default/billing:2", "DELETE", {"Origin": "http://localhost:8000"})[0], 401)
+    equal(http("/v1/default/billing:2", headers=basic("billing:"))[0], 200)
+    for login in ({}, basic("billing:")):
+        page = {"Origin": "http://localhost:8000", **login}
+        equal(http("/v1/default/billing:2", "DELETE", page)[0], 401)
     status, answer = http("/v1/cluster/keyspaces/default/commands", "POST",
                           {"Content-Type": "application/json"},
                           json.dumps([["STRLEN", "billing:2"], ["GET", "shop:1"]]))
