@@ -33,11 +33,15 @@ struct scenario {
 static bool is_closed(const struct guarded_host *host)
 {
     const struct cluster_map *map = host->gate != NULL ? node_map(host->front.node->ctx) : NULL;
-    bool is_off = false;
-    for (size_t i = 0; map != NULL && i < map->user_count; i++) {
-        is_off |= strcmp(map->users[i].name, "default") == 0 && !map->users[i].is_enabled;
+    if (map == NULL) {
+        return false;
     }
-    return is_off || (map != NULL && host->password != NULL);
+    struct cluster_user user = {.is_enabled = true};
+    size_t index = 0;
+    if (cluster_map_find_user(map, "default", &index)) {
+        cluster_map_user(map, index, &user);
+    }
+    return !user.is_enabled || host->password != NULL;
 }
 
 /* ---- the stranger ---- */
