@@ -134,7 +134,7 @@ groups:
         expr: quorate_user_refusing > 0
         for: 1m
         annotations:
-          summary: "{{ $labels.instance }} refuses connections of {{ $labels.user }}: find its leak, or raise its maxconnections."
+          summary: "{{ $labels.instance }} refuses connections of {{ $labels.user }}: find its leak or flood, or raise its limits."
       - alert: QuorateClockOff
         expr: abs(quorate_wall_clock_seconds - timestamp(quorate_wall_clock_seconds)) > 0.5
         for: 1m

@@ -71,7 +71,7 @@ static void *opened(void *context, struct connection *connection, const char *pe
     }
     struct front *front = &listener->server->front;
     const bool is_full = server_clients_available(listener->server) == 0;
-    if (is_full && (!front->checks_access || front->reserved_count == RESERVED_CLIENTS_MAX)) {
+    if (is_full && (!front->checks_access || !usage_make_reserve(front))) {
         return NULL;
     }
     struct session *session = session_new(front, listener->kind, peer, clients_wake, connection);
@@ -231,7 +231,8 @@ struct connection_limits clients_limits(enum session_kind kind)
 {
     struct connection_limits limits = connection_limits_default();
     limits.finishes_at_eof = kind == SESSION_RESP; /* Or dead subscribers would never be closed. */
-    limits.reserved_max = kind == SESSION_RESP ? RESERVED_CLIENTS_MAX : 0;
+    /* As many again may have given way, and be closing. */
+    limits.reserved_max = kind == SESSION_RESP ? 2 * RESERVED_CLIENTS_MAX : 0;
     if (kind == SESSION_HTTP) {
         limits.overflow_max = HTTP_OVERFLOW_MAX;
         limits.evict_after_ms = HTTP_EVICT_AFTER_MS;

@@ -149,6 +149,12 @@ static bool admits_usage(struct http_session *http)
     if (!http->is_counted && usage_admits(&session->meter)) {
         http->is_counted = true;
         session->meter.counts[USAGE_REQUESTS]++;
+    } else if (!http->is_counted && http->is_overflow) {
+        /* These few connections must stay free for the other users. */
+        usage_unbind(session);
+        session->front->overflow_refused++;
+        http_turn_away(http, 503, "busy", "the port is full, and this user is above its maxrate",
+                       bytes_of(NULL, 0));
     }
     return http->is_counted;
 }

@@ -4,6 +4,7 @@
 #include "base/min_max.h"
 #include "base/os/heap.h"
 #include "front/acl/directory.h"
+#include "front/resp/reply_queue.h"
 
 #include <stdio.h>
 
@@ -13,6 +14,10 @@
 /* An idle user saves up for this many requests, so that an ordinary pipeline does not wait. But it
  * saves at least a tenth of a second, and at most a second. */
 #define BURST_REQUESTS 100
+
+/* A quarter of the native HTTP port, and the least that any port allows. */
+#define WAITING_HTTP_MAX  256
+#define WAITING_MAX_LEAST 8
 
 /* The time that a reserved connection has to begin its login, and to finish it. */
 #define RESERVED_SILENT_MS 2000
@@ -180,11 +185,17 @@ static void add_to_totals(struct session *session)
     }
 }
 
+static bool is_resp_connection(struct usage_meter *meter)
+{
+    return !meter->is_inner && session_of(meter)->kind == SESSION_RESP;
+}
+
 static void join(struct usage_meter *meter, struct usage *usage)
 {
     meter->usage = usage;
     meter->paid_requests = meter->counts[USAGE_REQUESTS];
     usage->connections += meter->is_inner ? 0 : 1;
+    usage->resp_connections += is_resp_connection(meter) ? 1 : 0;
 }
 
 static bool is_full(const struct usage *usage)
@@ -192,9 +203,30 @@ static bool is_full(const struct usage *usage)
     return usage->connections_max > 0 && usage->connections >= usage->connections_max;
 }
 
+static bool is_crowded(const struct usage *usage, const struct front *front, enum session_kind kind)
+{
+    const size_t quarter = max_u64(front->clients_max / 4, WAITING_MAX_LEAST);
+    return usage->waiting_count >=
+           (kind == SESSION_HTTP ? min_u64(quarter, WAITING_HTTP_MAX) : quarter);
+}
+
+/* Discards the held commands of one client that has gone. Returns false if there is none. */
+static bool evict_gone(struct usage *usage)
+{
+    for (struct list *link = usage->waiting.next; link != &usage->waiting; link = link->next) {
+        struct session *session = session_of(LIST_ITEM(link, struct usage_meter, link));
+        if (session->is_gone && is_resp_connection(&session->meter)) {
+            usage_unbind(session);
+            reply_queue_abort(session->resp);
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool may_use_reserve(const struct user *user)
 {
-    return user->is_admin && user->usage->connections < RESERVED_CLIENTS_MAX / 2;
+    return user->is_admin && user->usage->resp_connections < RESERVED_CLIENTS_MAX / 2;
 }
 
 Q_NOINLINE bool usage_bind(struct session *session)
@@ -209,7 +241,9 @@ Q_NOINLINE bool usage_bind(struct session *session)
         session->front->reserved_refused++;
         return false;
     }
-    if (!meter->is_inner && is_full(user->usage)) {
+    if (!meter->is_inner &&
+        (is_full(user->usage) || is_crowded(user->usage, session->front, session->kind)) &&
+        !evict_gone(user->usage)) {
         user->usage->totals[USAGE_REFUSALS]++;
         user->usage->is_refusing = true;
         return false;
@@ -221,12 +255,17 @@ Q_NOINLINE bool usage_bind(struct session *session)
 const char *usage_refusal(const struct session *session, char out[USAGE_REFUSAL_SIZE])
 {
     const struct user *user = session_user(session);
-    if (!is_full(user->usage)) {
+    if (is_full(user->usage)) {
+        (void)snprintf(out, USAGE_REFUSAL_SIZE,
+                       CLIENTS_MAX_TEXT ": user %s has maxconnections=%zu on each node",
+                       user->record.name, user->usage->connections_max);
+    } else if (is_crowded(user->usage, session->front, session->kind)) {
+        (void)snprintf(out, USAGE_REFUSAL_SIZE,
+                       CLIENTS_MAX_TEXT ": user %s has %zu connections that wait for its maxrate",
+                       user->record.name, user->usage->waiting_count);
+    } else {
         return CLIENTS_MAX_TEXT;
     }
-    (void)snprintf(out, USAGE_REFUSAL_SIZE,
-                   CLIENTS_MAX_TEXT ": user %s has maxconnections=%zu on each node",
-                   user->record.name, user->usage->connections_max);
     return out;
 }
 
@@ -242,6 +281,7 @@ void usage_unbind(struct session *session)
     settle(meter);
     add_to_totals(session);
     meter->usage->connections -= meter->is_inner ? 0 : 1;
+    meter->usage->resp_connections -= is_resp_connection(meter) ? 1 : 0;
     meter->usage = NULL;
 }
 
@@ -258,6 +298,47 @@ void usage_recheck(struct session *session)
     }
 }
 
+/* ---- the reserve ---- */
+
+static bool is_unused(const struct session *session)
+{
+    return session->meter.usage == NULL && !session_wants_close(session);
+}
+
+static void refuse_reserved(struct session *session)
+{
+    session->front->reserved_refused++;
+    session_refuse_input(session, bytes_of_text("-ERR " CLIENTS_MAX_TEXT "\r\n"));
+}
+
+bool usage_make_reserve(struct front *front)
+{
+    if (front->reserved_count < RESERVED_CLIENTS_MAX) {
+        return true;
+    }
+    for (struct list *link = front->reserved.next; link != &front->reserved; link = link->next) {
+        struct session *session = session_of(LIST_ITEM(link, struct usage_meter, reserved_link));
+        if (is_unused(session) && !session->login.is_waiting) {
+            refuse_reserved(session);
+            return true;
+        }
+    }
+    return false;
+}
+
+static void close_unused_reserve(struct front *front, uint64_t now_ms)
+{
+    struct list *link = front->reserved.next;
+    for (size_t i = 0; i < front->reserved_count; i++, link = link->next) {
+        struct session *session = session_of(LIST_ITEM(link, struct usage_meter, reserved_link));
+        const uint64_t allowed_ms =
+            session->login.is_waiting ? RESERVED_LOGIN_MS : RESERVED_SILENT_MS;
+        if (is_unused(session) && now_ms >= session->started_at_ms + allowed_ms) {
+            refuse_reserved(session);
+        }
+    }
+}
+
 /* ---- totals and rates ---- */
 
 void usage_collect(const struct front *front)
@@ -269,32 +350,19 @@ void usage_collect(const struct front *front)
     }
 }
 
-static void close_unused_reserve(struct front *front, uint64_t now_ms)
-{
-    for (struct session *s = session_next(front, NULL); s != NULL; s = session_next(front, s)) {
-        const uint64_t allowed_ms = s->login.is_waiting ? RESERVED_LOGIN_MS : RESERVED_SILENT_MS;
-        if (s->meter.is_reserved && s->meter.usage == NULL && !session_wants_close(s) &&
-            now_ms >= s->started_at_ms + allowed_ms) {
-            front->reserved_refused++;
-            session_refuse_input(s, bytes_of_text("-ERR " CLIENTS_MAX_TEXT "\r\n"));
-        }
-    }
-}
-
 void usage_sample(struct front *front, uint64_t now_ms, uint64_t elapsed_ms)
 {
     usage_collect(front);
     for (size_t i = 0; i < front->directory->user_count; i++) {
         struct usage *usage = front->directory->users[i]->usage;
-        usage->is_refusing = usage->totals[USAGE_REFUSALS] > usage->sampled[USAGE_REFUSALS] ||
-                             (usage->is_refusing && is_full(usage));
+        usage->is_refusing =
+            usage->totals[USAGE_REFUSALS] > usage->sampled[USAGE_REFUSALS] ||
+            (usage->is_refusing && (is_full(usage) || is_crowded(usage, front, SESSION_HTTP)));
         for (size_t k = 0; k < USAGE_KIND_COUNT; k++) {
             const uint64_t count = usage->totals[k] - usage->sampled[k];
             usage->per_second[k] = (count * 1000 + elapsed_ms / 2) / elapsed_ms;
             usage->sampled[k] = usage->totals[k];
         }
     }
-    if (front->reserved_count > 0) {
-        close_unused_reserve(front, now_ms);
-    }
+    close_unused_reserve(front, now_ms);
 }

@@ -11,6 +11,10 @@
  * request, and so stops reading. Each turn of the loop shares the time that has passed among the
  * waiting sessions in rotation, so a flood is served in steps of about a millisecond.
  *
+ * A waiting connection keeps its place, even if its client has given up. So a user whose waiting
+ * connections take a quarter of a port gets no more, as at its maxconnections. In both cases, a
+ * waiting connection whose client is known to have gone gives way to a new one.
+ *
  * Reserve. A node with users accepts a few RESP connections beyond --clients-max, so that an
  * administrator can log in. The others get the usual refusal at their first request.
  */
@@ -25,7 +29,7 @@ struct session;
 struct user;
 
 /* Connections beyond --clients-max. An administrator gets one only while it has fewer than half as
- * many, so an application that has all rights and leaks connections gets none. */
+ * many RESP connections, so an application that has all rights and leaks them gets none. */
 #define RESERVED_CLIENTS_MAX 16
 #define CLIENTS_MAX_TEXT     "max number of clients reached"
 
@@ -35,7 +39,7 @@ enum usage_kind {
     USAGE_OUTPUT_BYTES,
     USAGE_TIME_US,  /* From the start of each request until its reply. */
     USAGE_DELAYS,   /* Times that a connection had to wait for maxrate. */
-    USAGE_REFUSALS, /* Connections beyond maxconnections. */
+    USAGE_REFUSALS, /* Connections that were one too many. */
     USAGE_KIND_COUNT
 };
 
@@ -45,6 +49,7 @@ struct usage {
     uint64_t sampled[USAGE_KIND_COUNT];    /* The totals at the last sample. */
     uint64_t per_second[USAGE_KIND_COUNT]; /* Between the last two samples. */
     size_t connections;
+    size_t resp_connections;
     size_t connections_max; /* 0 = no limit. */
     uint64_t request_ns;    /* The price of a request; 0 = no limit. */
     uint64_t paid_until_ns;
@@ -59,11 +64,12 @@ struct usage_meter {
     uint64_t counts[USAGE_KIND_COUNT]; /* Since the session began. */
     uint64_t added[USAGE_KIND_COUNT];  /* What the totals of users include of them. */
     uint64_t paid_requests;
-    struct usage *usage; /* Borrowed; NULL = not bound to a user. */
-    struct list link;    /* In usage->waiting, while is_waiting. */
-    bool is_waiting;     /* The session will be woken when its next request is paid for. */
-    bool is_reserved;    /* The connection is beyond --clients-max. */
-    bool is_inner;       /* The session serves a request of another one, and is no connection. */
+    struct usage *usage;       /* Borrowed; NULL = not bound to a user. */
+    struct list link;          /* In usage->waiting, while is_waiting. */
+    struct list reserved_link; /* In front->reserved, while is_reserved. */
+    bool is_waiting;           /* The session will be woken when its next request is paid for. */
+    bool is_reserved;          /* The connection is beyond --clients-max. */
+    bool is_inner; /* The session serves a request of another one, and is no connection. */
 };
 
 /* The caller owns the result, and frees it with heap_free when no session is bound to it. */
@@ -97,6 +103,9 @@ void usage_add_requests(struct usage_meter *meter, size_t count);
 void usage_turn(struct front *front, uint64_t now_ms);
 /* Brings the totals of all users up to date. */
 void usage_collect(const struct front *front);
+/* Returns whether another reserved connection may be accepted. To make room, closes the oldest one
+ * that has not begun to log in. */
+bool usage_make_reserve(struct front *front);
 /* Call about once a second. Computes the rates, and closes unused reserved connections. */
 void usage_sample(struct front *front, uint64_t now_ms, uint64_t elapsed_ms);
 

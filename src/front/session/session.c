@@ -49,6 +49,7 @@ static void join_front(struct session *session, struct front *front)
 {
     if (front->sessions.next == NULL) {
         list_init(&front->sessions);
+        list_init(&front->reserved);
         fair_share_init(&front->share);
     }
     if (front->next_session_id == 0) {
@@ -120,7 +121,10 @@ void session_free(struct session *session)
     }
     login_cancel(session);
     usage_unbind(session);
-    session->front->reserved_count -= session->meter.is_reserved ? 1 : 0;
+    if (session->meter.is_reserved) {
+        list_remove(&session->meter.reserved_link);
+        session->front->reserved_count--;
+    }
     resp_session_free(session->resp);
     http_session_free(session->http);
     ring_session_free(session->ring);
@@ -353,6 +357,7 @@ void session_set_reserved(struct session *session)
 {
     Q_CHECK(session->kind == SESSION_RESP && !session->meter.is_reserved);
     session->meter.is_reserved = true;
+    list_append(&session->front->reserved, &session->meter.reserved_link);
     session->front->reserved_count++;
 }
 

@@ -141,6 +141,7 @@ struct front {
     size_t overflow_requests;
     uint64_t overflow_refused;
     /* Connections beyond clients_max (front/acl/usage.h): those open, and the total refused. */
+    struct list reserved; /* Oldest first; zeroed until the first session. */
     size_t reserved_count;
     uint64_t reserved_refused;
     uint64_t usage_due_ms;   /* When a session that waits for maxrate may go on; 0 = none waits. */

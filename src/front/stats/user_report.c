@@ -24,8 +24,7 @@ static const struct {
     [USAGE_DELAYS] = {"quorate_user_delays_total",
                       "Times that a connection waited for the user's maxrate.",
                       "delays_per_second"},
-    [USAGE_REFUSALS] = {"quorate_user_refusals_total",
-                        "Connections refused for the user's maxconnections.",
+    [USAGE_REFUSALS] = {"quorate_user_refusals_total", "Connections refused for the user's limits.",
                         "refusals_per_second"},
 };
 
@@ -91,7 +90,7 @@ void user_report_print_metrics(struct buf *out, const struct front *front)
         print_value(out, "quorate_user_connections", one->name, (double)one->usage->connections);
     }
     metrics_family(out, "quorate_user_refusing", "gauge",
-                   "1 while the user's new connections are being refused for its maxconnections.");
+                   "1 while the user's new connections are being refused for its limits.");
     for (const struct ranked *one = ranked; one < end; one++) {
         print_value(out, "quorate_user_refusing", one->name, one->usage->is_refusing ? 1 : 0);
     }

@@ -200,7 +200,8 @@ def check_limits():
         fill(range(64))
         for number in range(1023):
             source.ok("ACL", "SETUSER", f"app{number}", "on", "nopass", "~*", "+@all")
-        (_, databases), (_, users) = findings(0)
+        (_, upgrade), (_, databases), (_, users) = findings(0)
+        contains(upgrade, "1024 users need a cluster whose upgrade is finalized")
         equal((databases.count(", "), users.rpartition(": ")[2].count("app")), (47, 1023))
         fill([10000])
         source.ok("XGROUP", "CREATE", "stream", "g" * 1025, "$", "MKSTREAM")

@@ -133,6 +133,24 @@ def own_limit():
     wait_until(lambda: not client_findings(), WAIT_S, "doctor is content")
 
 
+@case("clients that give up on their maxrate and reconnect fill no port")
+def impatient():
+    set_user("hasty", "+@all -@admin maxrate=2")
+    log_in("hasty").close()
+    refused = 0
+    for _ in range(2 * CLIENTS_MAX):
+        client = try_login("hasty")
+        refused += isinstance(client, Error)
+        if not isinstance(client, Error):
+            with client:
+                client.send(encode("INCR", "hasty") * 500)
+    expect(refused > 0 and metric("connections", "hasty") < CLIENTS_MAX / 2)
+    contains(client_findings()[0][1], "user hasty")
+    with log_in("default") as operator:
+        operator.ok("CLIENT", "KILL", "USER", "hasty")
+    wait_until(lambda: not client_findings(), WAIT_S, "doctor is content")
+
+
 @case("at a full node, doctor names who leaks connections, and an administrator logs in")
 def full_node():
     set_user("leaker", "+@all")
@@ -148,7 +166,11 @@ def full_node():
         contains(text, f"User leaker has the most connections, {CLIENTS_MAX} of")
         with Resp(nodes.resp(1), WAIT_S) as silent:
             equal(str(silent.read()), "ERR max number of clients reached")
-        with log_in("boss") as boss:
+        for _ in range(16):  # They give way.
+            stack.enter_context(Resp(nodes.resp(1), WAIT_S))
+        boss = try_login("boss")
+        expect(not isinstance(boss, Error), boss)
+        with boss:
             equal(boss.ok("CLIENT", "KILL", "USER", "leaker"), CLIENTS_MAX)
         log_in("victim").close()
         wait_until(lambda: not client_findings(), WAIT_S, "doctor is content")

@@ -18,7 +18,8 @@ void doctor_clients_check(struct doctor *doctor, int64_t node, const char *page)
             const struct bytes user = metrics_label(&line, "user");
             doctor_find(doctor, node, "clients", DOCTOR_WRONG,
                         "it refuses new connections of user %.*s, which has reached its "
-                        "maxconnections: look for a leak with CLIENT LIST, or raise the limit",
+                        "maxconnections or has too many that wait for its maxrate: look for a leak "
+                        "or a flood with CLIENT LIST, or raise the limit",
                         (int)user.size, (const char *)user.data);
         }
     }

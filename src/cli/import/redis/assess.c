@@ -332,6 +332,10 @@ static int assess_users(struct assessment *assessment)
         add_finding(assessment, BLOCKER, "users",
                     "%zu users take %zu bytes, and a cluster holds %d with %zu bytes",
                     forecast.count, forecast.size, CLUSTER_USERS_MAX, CLUSTER_USERS_SIZE_MAX);
+    } else if (forecast.count > CLUSTER_USERS_MAX_7) {
+        add_finding(assessment, WARNING, "users",
+                    "%zu users need a cluster whose upgrade is finalized; until then it holds %d",
+                    forecast.count, CLUSTER_USERS_MAX_7);
     }
     add_users(assessment, BLOCKER, forecast.blockers);
     add_users(assessment, WARNING, forecast.warnings);

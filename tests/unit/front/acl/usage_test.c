@@ -289,6 +289,38 @@ TEST(a_connection_too_many_is_refused_on_every_port_until_another_closes)
     end();
 }
 
+TEST(connections_that_wait_take_at_most_a_quarter_of_the_port_and_give_way_when_gone)
+{
+    begin("maxrate=1");
+    bench->front.clients_max = 40;
+    struct session *apps[10];
+    for (size_t i = 0; i < 10; i++) {
+        apps[i] = log_in("app");
+        ping(apps[i], 5);
+    }
+    EXPECT(take(connect_as("app"), "has 10 connections that wait for its maxrate") == 1);
+    struct session *http = bench_session(bench, SESSION_HTTP);
+    send_to(http, "GET /v1/cluster/session HTTP/1.1\r\nHost: a\r\n" AS_APP "\r\n");
+    EXPECT(take(http, "HTTP/1.1 503") == 1 && usage_of("app")->is_refusing);
+    session_note_gone(apps[4]);
+    EXPECT(!session_wants_close(apps[4]));
+    (void)log_in("app");
+    session_resume(apps[4]);
+    EXPECT(session_wants_close(apps[4]) && usage_of("app")->connections == 10);
+    end();
+}
+
+TEST(no_request_waits_for_its_rate_on_an_overflow_connection)
+{
+    begin("maxrate=1");
+    ping(log_in("app"), 5);
+    struct session *http = bench_session(bench, SESSION_HTTP);
+    session_set_overflow(http);
+    send_to(http, "GET /v1/cluster/session HTTP/1.1\r\nHost: a\r\n" AS_APP "\r\n");
+    EXPECT(take(http, "HTTP/1.1 503") == 1 && session_wants_close(http) && !session_is_busy(http));
+    end();
+}
+
 TEST(the_limit_of_default_keeps_nobody_from_logging_in)
 {
     begin("");
@@ -326,6 +358,10 @@ TEST(only_an_administrator_with_few_connections_gets_a_reserved_one)
     begin("");
     EXPECT(take(connect_reserved("AUTH app any\r\n"), "-ERR " CLIENTS_MAX_TEXT "\r\n") == 1);
     for (size_t i = 1; i < RESERVED_CLIENTS_MAX / 2; i++) {
+        send_to(
+            bench_session(bench, SESSION_HTTP), /* These do not count. */
+            "GET /v1/cluster/session HTTP/1.1\r\nHost: a\r\nAuthorization: Basic cm9vdDo=\r\n\r\n");
+        EXPECT(take(bench->session, "HTTP/1.1 200") == 1);
         EXPECT(take(connect_reserved("AUTH root any\r\nPING\r\n"), PONG) == 1);
     }
     EXPECT(take(connect_reserved("AUTH root any\r\nPING\r\n"), CLIENTS_MAX_TEXT) == 1);
