@@ -29,7 +29,7 @@ static void change_clock(struct testbed *bed, node_id place)
     const uint64_t size_ms = draw_log_uniform(&bed->prng, 10000, YEAR_MS);
     const bool is_fast = prng_chance(&bed->prng, 3, 4);
     bed->testnet.places[place].wall_ahead_ms += is_fast ? size_ms : 0 - size_ms;
-    bed->had_fast_clock = is_fast;
+    bed->had_fast_clock |= is_fast;
     testbed_trace(bed, "the wall clock of host %u goes %s by %" PRIu64 " ms", place,
                   is_fast ? "forward" : "back", size_ms);
 }

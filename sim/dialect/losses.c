@@ -186,9 +186,8 @@ void losses_forfeit(struct testbed *bed, node_id place)
     for (size_t key = 0; key < ROUND_KEYS; key++) {
         replicas |= losses->views[place].replicas[key];
     }
-    bed->round.has_lost_stamps |= bed->had_fast_clock &&
-                                  (bed->round.wiped & host_bit(place)) != 0 &&
-                                  (replicas & ~losses->forfeited) == 0;
+    losses->wiped |= (bed->round.wiped & host_bit(place)) != 0 ? node : 0;
+    bed->round.has_lost_stamps |= bed->had_fast_clock && was_last(node, replicas, losses->wiped);
     for (node_id viewer = 1; viewer <= TESTBED_HOSTS; viewer++) {
         const struct losses_view *view = &losses->views[viewer];
         /* A replica that is leaving may already have moved its keys to the forfeited one. */

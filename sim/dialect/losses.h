@@ -35,6 +35,7 @@ struct losses_view {
 struct losses {
     struct losses_view views[SIM_NODES_MAX + 1]; /* By host. */
     uint64_t forfeited;                          /* The set of forfeited nodes. */
+    uint64_t wiped;                              /* Those of them whose disks were wiped. */
     uint32_t lost_hosts;                         /* Hosts whose data was wiped or dropped. */
     uint32_t servers[ROUND_KEYS];                /* The holders that were no guests. */
     uint32_t holders[ROUND_KEYS];                /* Hosts that any map gave the key to. */

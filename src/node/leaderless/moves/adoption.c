@@ -53,11 +53,13 @@ hlc_time adoption_take(struct leaderless_replica *replica, const struct leaderle
     struct node_context *ctx = replica->ctx;
     const hlc_time stamp = version_stamp(&late->version).hlc;
     struct dot dot = {.origin = ctx->self};
-    /* The node may have run alone with a fast clock. A member would announce its stamp time. */
-    median_clock_raise_stamps(&shards->clock, ctx->now_ms, hlc_to_ms(stamp));
     if (!leaderless_replica_may_serve(replica) || replica->life.sealed != 0 ||
-        leaderless_replica_is_backlogged(replica) ||
-        !leaderless_clock_stamp(shards, stamp > replica->since ? stamp : replica->since,
+        leaderless_replica_is_backlogged(replica)) {
+        return 0;
+    }
+    /* The node may have run alone with a fast clock. A member would announce its stamp time. */
+    leaderless_clock_follow_stamps(shards, NODE_NONE, hlc_to_ms(stamp));
+    if (!leaderless_clock_stamp(shards, stamp > replica->since ? stamp : replica->since,
                                 &dot.hlc)) {
         return 0;
     }

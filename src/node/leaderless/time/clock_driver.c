@@ -193,9 +193,9 @@ uint64_t leaderless_clock_announce(struct leaderless_shards *shards)
     return median_clock_announce(&shards->clock, time_ms, shards->count > 0);
 }
 
-Q_NOINLINE static void follow_stamps(struct leaderless_shards *shards,
-                                     node_id from,
-                                     uint64_t time_ms)
+Q_NOINLINE void leaderless_clock_follow_stamps(struct leaderless_shards *shards,
+                                               node_id from,
+                                               uint64_t time_ms)
 {
     const uint64_t by_ms = minus_u64(time_ms, leaderless_clock_peek_ms(shards));
     if (by_ms > ORIGIN_CLOCK_RESERVE_MS_MAX && median_clock_is_set(&shards->clock)) {
@@ -214,7 +214,7 @@ void leaderless_clock_heard(struct leaderless_shards *shards, node_id from, uint
     median_sample_update(&peer->leaderless->clock, told, shards->ctx->now_ms);
     const uint64_t time_ms = median_clock_stamps_asked(&shards->clock, told, shards->ctx->now_ms);
     if (time_ms != 0 && peers_follow_stamps(shards)) {
-        follow_stamps(shards, from, time_ms);
+        leaderless_clock_follow_stamps(shards, from, time_ms);
     }
 }
 

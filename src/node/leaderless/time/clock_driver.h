@@ -36,6 +36,11 @@ bool leaderless_clock_is_refused(struct leaderless_shards *shards, hlc_time time
  * one. */
 uint64_t leaderless_clock_announce(struct leaderless_shards *shards);
 void leaderless_clock_heard(struct leaderless_shards *shards, node_id from, uint64_t told);
+/* Raises stamp time to `time_ms` if that is later, and logs a large step. `from` is the peer that
+ * has announced it, or NODE_NONE for a write that is handed over. */
+void leaderless_clock_follow_stamps(struct leaderless_shards *shards,
+                                    node_id from,
+                                    uint64_t time_ms);
 /* Called after each message. Periodically repeats the time on the control channel, where bulk data
  * cannot delay it, and announces a stamp time that is ahead. */
 void leaderless_clock_send_ahead(struct leaderless_shards *shards, struct peer *peer);
