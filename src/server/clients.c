@@ -33,6 +33,11 @@ void clients_wake(void *context, struct session *session)
     connection_wake(context);
 }
 
+static size_t unread_size(const void *context)
+{
+    return connection_unread_size(context);
+}
+
 bool clients_is_encrypted(const void *context)
 {
     return connection_is_encrypted(context);
@@ -406,6 +411,7 @@ int server_open_listeners(struct server *server, char *error, size_t error_size)
     front->listener_count = server->config.listener_count;
     front->http_hosts = server->config.http_hosts;
     front->is_encrypted = clients_is_encrypted;
+    front->unread_size = unread_size;
     for (size_t i = 0; i < server->config.listener_count; i++) {
         const struct listener_config *config = &server->config.listeners[i];
         struct client_listener *listener = &server->resp[i];

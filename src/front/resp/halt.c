@@ -25,7 +25,9 @@ void halt_on_error(struct resp_session *resp,
 bool halt_lets_pass(struct call *call)
 {
     const struct session *session = call->resp->session;
-    const bool writes = (call_row(call)->flags & COMMAND_WRITE) != 0;
+    const struct command *row = call_row(call);
+    const bool writes =
+        (row->flags & COMMAND_WRITE) != 0 || row->id == CMD_PUBLISH || row->id == CMD_SPUBLISH;
     if (call->resp->transaction.is_open) {
         return true;
     }
@@ -34,7 +36,7 @@ bool halt_lets_pass(struct call *call)
                                 PIPELINE_FAILED_WRITE_TEXT);
         return false;
     }
-    if (session->pipeline.is_halted && (writes || key_spec_has_keys(&call_row(call)->keys))) {
+    if (session->pipeline.is_halted && (writes || key_spec_has_keys(&row->keys))) {
         resp_print_error_format(call->out, error_prefix(pipeline_halt_error(&session->pipeline)),
                                 PIPELINE_HALTED_TEXT);
         return false;

@@ -200,7 +200,7 @@ void session_input_added(struct session *session, size_t size)
     Q_CHECK(!session->is_reading);
     session->heard_at_ms = front_now_ms(session->front);
     if (session->write_error != ERROR_NONE) {
-        failed_writes_note_input(session);
+        failed_writes_note_input(session, size);
     }
     buf_added(&session->input, size);
     session->meter.counts[USAGE_INPUT_BYTES] += size;

@@ -127,6 +127,8 @@ struct front {
     const char *http_hosts;
     /* Whether the session with this context (session_new) has TLS. NULL = none has. */
     bool (*is_encrypted)(const void *context);
+    /* The bytes that wait in the socket of such a session. NULL = there are never any. */
+    size_t (*unread_size)(const void *context);
     uint64_t value_size_max;
     uint32_t bitmap_size_max;
     /* For CONFIG GET. */

@@ -37,6 +37,7 @@ struct session {
     /* The error for the writes behind one that has failed, and when it did (failed_writes.h). */
     enum error_code write_error;
     uint64_t write_failed_ms;
+    size_t unread_size;       /* The bytes in the socket whose writes get that error too. */
     struct list long_polls;   /* Feeds; borrowed (front/http/long_poll.h). */
     const struct buf *output; /* Owned and written by the protocol: see reply_queue.h for RESP. */
     /* Owned. */

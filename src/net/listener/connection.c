@@ -49,11 +49,15 @@ bool connection_has_stalled_for(const struct connection *connection, uint64_t ms
     return connection->is_writing && now_ms >= connection->moved_ms + ms;
 }
 
-bool connection_has_unread_input(const struct connection *connection)
+size_t connection_unread_size(const struct connection *connection)
 {
     int size = 0;
-    return handshake_is_queued(connection) ||
-           (ioctl(connection_descriptor(connection), FIONREAD, &size) == 0 && size > 0);
+    return ioctl(connection_descriptor(connection), FIONREAD, &size) == 0 ? (size_t)size : 0;
+}
+
+bool connection_has_unread_input(const struct connection *connection)
+{
+    return handshake_is_queued(connection) || connection_unread_size(connection) > 0;
 }
 
 uint64_t connection_active_ms(const struct connection *connection)

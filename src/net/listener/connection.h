@@ -108,6 +108,8 @@ void connection_close(struct connection *connection);
 void connection_check_time(struct connection *connection, uint64_t now_ms);
 /* The address that the client connected to; `out` has ADDRESS_TEXT_SIZE_MAX bytes. */
 void connection_print_local(const struct connection *connection, char *out);
+/* The bytes that have arrived, and wait in the kernel. */
+size_t connection_unread_size(const struct connection *connection);
 /* For display and socket options only. */
 int connection_descriptor(const struct connection *connection);
 

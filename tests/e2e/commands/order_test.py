@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 """On several shards and databases, a pipeline behaves as on one Redis server."""
-# takes: 12 s
+# takes: 18 s
 import json
 import os
 import random
@@ -9,8 +9,8 @@ import signal
 
 import e2e_path  # noqa: F401
 import client_library
-from harness import (QUORATE, STEADY_LEADERS, Dev, Error, Resp, case, contains, encode, equal,
-                     expect, http_get, main, run, settled, wait_until)
+from harness import (QUORATE, STEADY_LEADERS, Dev, Error, Resp, Serve, case, contains, encode,
+                     equal, expect, http_get, main, run, settled, wait_until)
 from helpers.following import Redis
 
 cluster = Dev(3, options=["--", "--shards", "8", *STEADY_LEADERS, "--request-timeout-ms", 30000])
@@ -172,6 +172,24 @@ def like_redis():
             commands = [random_command(draw, round_ % 2 == 0) for _ in range(draw.randrange(120))]
             equal(plain(pipeline(client, commands)), plain(pipeline(redis.connection, commands)),
                   commands)
+
+
+@case("no write and no message runs behind a failed write, also if it waited in the socket")
+def behind_a_failure():
+    with Serve(3, ["--request-timeout-ms", 1000]) as own:
+        own.start_all()
+        settled(own.resp(1), "SET", "ready", 1)
+        for node in (2, 3):
+            own.processes[node].kill()
+        with Resp(own.resp(1), 60) as client:
+            for first in range(0, 1500, 100):
+                client.send(b"".join(encode("RPUSH", "l", first + n) for n in range(100)))
+            client.send(encode("PUBLISH", "news", "pushed"))
+            replies = [client.read() for _ in range(1501)]
+            expect(all(isinstance(reply, Error) for reply in replies), replies[-1])
+            contains(str(replies[-2]), "an earlier write of this pipeline failed")
+            own.start(2)
+            wait_until(lambda: client.command("SET", "again", 1) == "OK", 60, "a new write runs")
 
 
 main()

@@ -565,3 +565,28 @@ TEST(flushes_and_listings_wait_for_the_writes_in_doubt_of_their_connection)
         bench_free(bench);
     }
 }
+
+static size_t socket_size;
+
+static size_t size_in_socket(const void *context)
+{
+    (void)context;
+    return socket_size;
+}
+
+TEST(writes_and_messages_that_waited_in_the_socket_when_a_write_failed_are_stopped_too)
+{
+    struct bench *bench = bench_new(SESSION_RESP);
+    bench->front.unread_size = size_in_socket;
+    bench_send(bench, "set a 1\r\n");
+    socket_size = strlen("publish c m\r\nset b 1\r\n");
+    fail_request(bench, 0, "BUSY");
+    EXPECT(bench_got(bench, "-BUSY no\r\n"));
+    socket_size = strlen("set b 1\r\n");
+    EXPECT(bench_says(bench, "publish c m\r\n", "-BUSY " PIPELINE_FAILED_WRITE_TEXT "\r\n"));
+    socket_size = 0;
+    bench_send(bench, "set b 1\r\n");
+    bench_send(bench, "set a 1\r\n");
+    EXPECT(earlier_error_of(bench, 1) == ERROR_BUSY && earlier_error_of(bench, 2) == ERROR_NONE);
+    bench_free(bench);
+}
