@@ -27,7 +27,6 @@ struct scenario {
     struct guarded_net net;
     struct process processes[GUARDED_HOSTS_MAX + 1];
     node_id absent; /* It stays down while the cluster is closed; NODE_NONE = none does. */
-    bool has_stranger;
 };
 
 static bool is_closed(const struct guarded_host *host)
@@ -98,7 +97,7 @@ static void check_host(struct guarded_host *host)
                                  .from = host->place % net->founder_count + 1,
                                  .to = node_self(ctx)};
     const bool is_empty = node_map(ctx) == NULL;
-    if (scenario->has_stranger && prng_chance(&net->prng, 1, is_empty ? 8 : 200)) {
+    if (prng_chance(&net->prng, 1, is_empty ? 8 : 200)) {
         pose(host, process, header);
     }
     if (!is_closed(host)) {
@@ -221,7 +220,6 @@ static bool have_settled(const struct guarded_net *net, node_id count)
 static void expect_one_secret(struct scenario *scenario, node_id count)
 {
     struct guarded_net *net = &scenario->net;
-    scenario->has_stranger = false;
     for (int waited_ms = 0; !net->violation->found && !have_settled(net, count); waited_ms += 100) {
         guarded_run(net, 100);
         if (waited_ms >= SETTLING_MS) {
@@ -231,7 +229,6 @@ static void expect_one_secret(struct scenario *scenario, node_id count)
     for (node_id id = 1; id <= count; id++) {
         expect_service(&net->hosts[id]);
     }
-    scenario->has_stranger = true;
 }
 
 static void on_invited(struct node_invitation *invitation)
@@ -274,7 +271,6 @@ void closing_run(uint64_t seed, struct violation *violation)
     struct guarded_net *net = &scenario->net;
     guarded_net_init(net, seed ^ UINT64_C(0x434C4F53494E4702), violation, CHECKER);
     net->after_turn = check_host;
-    scenario->has_stranger = true;
     const bool has_file = prng_chance(&net->prng, 1, 2);
     for (node_id id = 1; id <= net->founder_count; id++) {
         net->hosts[id].password = has_file ? PASSWORD : NULL;

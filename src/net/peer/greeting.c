@@ -186,14 +186,21 @@ bool greeting_prove(struct greeting *greeting,
 {
     Q_CHECK(greeting->is_waiting);
     greeting->is_waiting = false;
-    const struct greeting_message message = meet(greeting, response);
-    if (secret == NULL || !greeting_verify(greeting, &message, secret)) {
+    greeting->peer_proof = meet(greeting, response).proof;
+    if (secret == NULL || !greeting_has_proved(greeting, secret)) {
         return false;
     }
     const struct greeting_message proof = {.kind = GREETING_PROOF,
                                            .proof = sign(greeting, GREETING_PROOF, secret)};
     append_message(out, (struct frame){0}, &proof);
     return true;
+}
+
+bool greeting_has_proved(const struct greeting *greeting, const struct secret *secret)
+{
+    const struct greeting_message response = {.kind = GREETING_RESPONSE,
+                                              .proof = greeting->peer_proof};
+    return greeting_verify(greeting, &response, secret);
 }
 
 bool greeting_verify(const struct greeting *greeting,

@@ -56,6 +56,7 @@ struct greeting_message {
 struct greeting {
     struct secret private_key;
     struct secret peer_key;
+    struct secret peer_proof; /* That of the other end's RESPONSE. */
     struct secret transcript;
     struct frame peer;  /* The header of the other end's CHALLENGE or RESPONSE, without a body. */
     uint8_t peer_flags; /* Its flags. */
@@ -63,6 +64,7 @@ struct greeting {
     bool has_keys;      /* Both keys are known. */
     /* The remaining fields are for the guard and the connection. */
     bool is_proven;
+    bool is_provisional; /* It was proven while this node knew no cluster. */
     bool is_misdirected; /* The CHALLENGE was meant for another node. */
     bool is_outdated;    /* Greet again after the RESPONSE. */
     bool has_withheld;   /* Messages were lost because the connection was not proven. */
@@ -122,6 +124,8 @@ bool greeting_prove(struct greeting *greeting,
                     const struct frame *response,
                     const struct secret *secret,
                     struct buf *out);
+/* Whether the RESPONSE that greeting_prove has taken proves `secret`, until the next CHALLENGE. */
+bool greeting_has_proved(const struct greeting *greeting, const struct secret *secret);
 /* Whether the PROOF proves `secret`. */
 bool greeting_verify(const struct greeting *greeting,
                      const struct greeting_message *proof,

@@ -25,8 +25,6 @@ struct gate {
     struct gate_host host;
     struct peer_login login;
     struct cluster_secret secret;
-    struct secret offer; /* The last that was offered. It counts once a member has proved it. */
-    bool has_offer;
     /* The secret dates from before the node knew its cluster, so anybody may have given it. */
     bool is_provisional;
     bool has_map; /* As of the last turn, like the next. */
@@ -98,7 +96,7 @@ static void keep_secret(struct gate *gate, struct secret key, bool is_settled)
     /* An open cluster admits members without giving them the secret. */
     const struct cluster_secret secret = {key, is_settled && (gate->is_closed || !gate->has_map)};
     if (gate->guard.has_secret && gate->is_provisional == !gate->has_map &&
-        memcmp(&secret, &gate->secret, sizeof secret) == 0) {
+        secret_equal(&key, &gate->secret.key) && secret.is_settled == gate->secret.is_settled) {
         return;
     }
     gate->store_error = gate->has_map ? secret_file_store(gate->host.files, &secret) : Q_OK;
@@ -206,6 +204,7 @@ static bool reaches_member(const struct gate *gate, node_id peer, const struct g
 static void greet(void *context, node_id peer, struct greeting *greeting, struct buf *out)
 {
     const struct gate *gate = context;
+    greeting->is_proven &= !(greeting->is_provisional && gate->has_map);
     greeting->is_outdated = greeting->is_waiting;
     if (greeting->is_waiting) {
         return;
@@ -282,11 +281,6 @@ static void take_response(struct gate *gate,
         }
         return;
     }
-    if (is_member && gate->has_offer && is_better(gate, &gate->offer, is_settled) &&
-        greeting_verify(greeting, response, &gate->offer)) {
-        keep_secret(gate, gate->offer, is_settled);
-        return;
-    }
     if (is_owed(gate, peer, greeting)) {
         seal_secret(gate, greeting, GREETING_OFFER, out);
     }
@@ -320,6 +314,7 @@ static void receive_on_link(struct gate *gate,
     if (message->kind == GREETING_RESPONSE && greeting->is_waiting) {
         const struct secret *secret = gate->guard.has_secret ? &gate->secret.key : NULL;
         greeting->is_proven = greeting_prove(greeting, frame, secret, out);
+        greeting->is_provisional = !gate->has_map;
         note_losses(greeting);
         take_response(gate, peer, greeting, message, out);
         must_greet = greeting->is_outdated;
@@ -364,7 +359,23 @@ static void respond(struct gate *gate,
     }
 }
 
-/* Anybody can dial, so a member takes an offer only once a member that it has dialled proves it. */
+/* Returns the greeting of a link on which a member's last RESPONSE has proved `key`, or NULL. */
+static const struct greeting *find_holder(const struct gate *gate, const struct secret *key)
+{
+    for (size_t i = 0; i < node_link_count(node_of(gate)->links); i++) {
+        struct node_link link;
+        node_link_at(node_of(gate)->links, i, &link);
+        const struct greeting *greeting = find_link(gate, link.id).greeting;
+        if (greeting != NULL && reaches_member(gate, link.id, greeting) &&
+            greeting_has_proved(greeting, key)) {
+            return greeting;
+        }
+    }
+    return NULL;
+}
+
+/* Anybody can dial, so a member takes only a secret that a member which it has dialled has proved.
+ * Any other offer has no effect: a stranger could bisect for the secret if its order showed. */
 static void take_offer(struct gate *gate,
                        const struct greeting *greeting,
                        const struct greeting_message *offer)
@@ -378,10 +389,11 @@ static void take_offer(struct gate *gate,
         if (directory_now_ms(gate->login.directory) >= gate->agreed_at_ms) {
             keep_secret(gate, key, is_peer_settled(greeting));
         }
-    } else if (is_better(gate, &key, is_peer_settled(greeting))) {
-        gate->offer = key;
-        gate->has_offer = true;
-        gate->has_news = true;
+        return;
+    }
+    const struct greeting *holder = find_holder(gate, &key);
+    if (holder != NULL && is_better(gate, &key, is_peer_settled(holder))) {
+        keep_secret(gate, key, is_peer_settled(holder));
     }
 }
 
