@@ -112,8 +112,8 @@ static void complete_save(struct raft *raft, const struct raft_save *save)
             raft->saving_index = durable; /* Reached only with a planted bug. */
         }
     }
-    if (raft->role == RAFT_CANDIDATE && save->term == raft->hard.term) {
-        raft_own_vote_durable(raft);
+    if (raft->leader == NODE_NONE && save->term == raft->hard.term) {
+        raft_own_term_durable(raft);
     }
 }
 

@@ -67,9 +67,12 @@ static void request_votes(struct raft *raft, enum raft_message_kind kind, raft_t
     }
 }
 
+/* The terms that a cut log skips are stored first, or a second cut could lose them together with
+ * the candidacy, and the same term would be chosen again. */
 static bool may_vote_for_self(const struct raft *raft)
 {
-    return raft_cut_allows_vote(raft, raft->hard.term + 1, raft_log_last_term(&raft->log),
+    return (!raft->cut.is_up || raft->durable_term == raft->hard.term) &&
+           raft_cut_allows_vote(raft, raft->hard.term + 1, raft_log_last_term(&raft->log),
                                 raft->log.last_index);
 }
 
@@ -273,12 +276,13 @@ void raft_on_vote_reply(struct raft *raft, const struct raft_message *message)
     count_votes(raft);
 }
 
-void raft_own_vote_durable(struct raft *raft)
+void raft_own_term_durable(struct raft *raft)
 {
-    Q_CHECK(raft->role == RAFT_CANDIDATE);
     struct raft_progress *progress = raft_progress_mutable(raft, raft->config.self);
-    if (progress != NULL && !progress->vote_granted) {
+    if (raft->role == RAFT_CANDIDATE && progress != NULL && !progress->vote_granted) {
         progress->vote_granted = true;
+        count_votes(raft);
+    } else if (raft->role == RAFT_PRE_CANDIDATE && raft->cut.is_up) {
         count_votes(raft);
     }
 }

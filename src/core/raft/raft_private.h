@@ -41,8 +41,8 @@ void raft_campaign(struct raft *raft, bool forced);
 void raft_request_vote(struct raft *raft, enum raft_message_kind kind, raft_term term, node_id to);
 void raft_on_vote_request(struct raft *raft, const struct raft_message *message);
 void raft_on_vote_reply(struct raft *raft, const struct raft_message *message);
-/* Call when a candidate's vote for itself has become durable. */
-void raft_own_vote_durable(struct raft *raft);
+/* Call when the current term has become durable, and with it a candidate's vote for itself. */
+void raft_own_term_durable(struct raft *raft);
 /* Whether a live leader is known, so that vote requests must be ignored (section 4.2.3 of Ongaro's
  * dissertation). */
 bool raft_leader_is_alive(const struct raft *raft);
