@@ -596,8 +596,14 @@ static void cut_link(struct scenario *scenario)
     const uint64_t before = map->version;
     testnet_cut(&scenario->testnet, order.nodes[0], order.nodes[1], true);
     run_for(scenario, WITNESS_MS);
-    const uint64_t disputed = newest_map(scenario)->version;
+    uint64_t disputed = newest_map(scenario)->version;
     run_for(scenario, WITNESS_MS);
+    if (newest_map(scenario)->version != disputed) {
+        /* A node that each earlier fault has hit gets its shards back only after this wait. */
+        run_for(scenario, (uint64_t)MASTER_RETURN_MS << (FAULTS + 1));
+        disputed = newest_map(scenario)->version;
+        run_for(scenario, WITNESS_MS);
+    }
     const uint64_t later = newest_map(scenario)->version - disputed;
     if (disputed - before > DISPUTES_MAX * (uint64_t)scenario->node_count || later > 0) {
         violation_report(scenario->violation, CHECKER,
