@@ -181,9 +181,11 @@ static void ask_for_reshard(struct manual_placement *seating,
         }
     }
     Q_CHECK(!w.failed && !label_writer.failed);
+    const struct node_context *ctx = seating->control->ctx;
     struct cluster_command command = {
         .kind = CLUSTER_COMMAND_RESHARD,
-        .made_for = keyspace->changed,
+        .made_for =
+            node_has_version(ctx, CLUSTER_VERSION_8) ? ctx->view.map->version : keyspace->changed,
         .keyspace = *keyspace,
         .splits = bytes_of(labels, writer_size(&label_writer)),
         .seats = bytes_of(seats, writer_size(&w)),

@@ -180,6 +180,21 @@ static int begin_reshard(struct change *change, struct cluster_keyspace *keyspac
     return Q_OK;
 }
 
+/* Given seats are derived from the old shards' members, so those must not have changed either. */
+static bool is_outdated(const struct change *change, const struct cluster_keyspace *keyspace)
+{
+    const struct cluster_map *map = change->map;
+    const uint64_t made_for = change->command->made_for;
+    if (change->command->seats.size == 0 || map->cluster_version < CLUSTER_VERSION_8) {
+        return keyspace->changed != made_for;
+    }
+    bool is = keyspace->changed > made_for;
+    for (size_t i = 0; i < map->shard_count; i++) {
+        is = is || (map->shards[i].keyspace == keyspace->id && map->shards[i].changed > made_for);
+    }
+    return is;
+}
+
 int change_reshard(struct change *change)
 {
     const struct cluster_keyspace *wanted = &change->command->keyspace;
@@ -193,7 +208,7 @@ int change_reshard(struct change *change)
     if (placement_is_same(wanted, &next)) {
         return change_none(change, keyspace->id);
     }
-    if (keyspace->changed != change->command->made_for) {
+    if (is_outdated(change, keyspace)) {
         return change_stale(change, "keyspace", keyspace->id, keyspace->changed);
     }
     if (!is_under_way) {

@@ -278,6 +278,34 @@ TEST(a_wish_does_not_undo_the_reshard_that_it_waited_for)
     expect_reshard_stays(2);
 }
 
+static void cut_off_node_5(bool is_cut)
+{
+    for (node_id id = 1; id < 5; id++) {
+        world_cut(&world, id, 5, is_cut);
+    }
+}
+
+TEST(a_reshard_that_was_planned_on_an_old_map_undoes_no_change_of_members)
+{
+    struct wish early = {0};
+    struct wish late = {0};
+    open_world();
+    root_run_for(&world, 3000);
+    cut_off_node_5(true);
+    early.seating.shards[0] = pair(1, 2);
+    wish_begin(&early, 5, 1, PATIENCE_MS);
+    late.seating.shards[0] = pair(1, 3);
+    late.seating.shards[1] = pair(2, 4);
+    wish_begin(&late, 1, 2, PATIENCE_MS);
+    root_run_for(&world, 1000);
+    cut_off_node_5(false);
+    wait_for(&early);
+    wait_for(&late);
+    EXPECT(early.seating.result == Q_ESTALE);
+    EXPECT(has_seats(0, pair(1, 3)) && has_seats(1, pair(2, 4)));
+    world_close(&world);
+}
+
 TEST(who_lost_interest_is_not_called)
 {
     struct wish wish = {0};
