@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "compat/common/node/map_rebuild.h"
 #include "core/cluster/boot/known_cluster.h"
+#include "db/request.h"
 #include "node/context/context.h"
 #include "node/control/map/map_exchange.h"
 #include "node/control/membership/join/joining.h"
@@ -21,7 +22,11 @@
 static bool has_unapplied_write(const struct raft *raft)
 {
     for (raft_index i = raft->applied_index + 1; i <= raft->log.last_index; i++) {
-        if (i > raft->log.start_index && raft_log_at(&raft->log, i)->kind == RAFT_ENTRY_COMMAND) {
+        const struct raft_entry *entry =
+            i > raft->log.start_index ? raft_log_at(&raft->log, i) : NULL;
+        /* A leader logs OP_CLOCK by itself, and that stores no key. */
+        if (entry != NULL && entry->kind == RAFT_ENTRY_COMMAND &&
+            request_peek_op(entry->payload) != OP_CLOCK) {
             return true;
         }
     }
