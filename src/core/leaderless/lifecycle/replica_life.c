@@ -172,6 +172,37 @@ static void continue_resync(struct replica_life *life,
     }
 }
 
+/* Restarts a shard whose replicas are all lost. If a leaving or joining replica has a state, it
+ * begins with that: after an empty start, this node's heartbeats would cover the writes that it had
+ * accepted as an earlier replica, and nobody would send them. */
+static void restart_shard(struct replica_life *life,
+                          const struct life_view *view,
+                          struct life_effects *effects)
+{
+    const struct move_report *best = NULL;
+    const origin_id self = view->core->self;
+    for (size_t i = 0; i < view->holders.count && view->awaits_lost; i++) {
+        const node_id id = view->holders.members[i].node;
+        const struct move_report *report = move_report_of(life, id);
+        if (id == self || life_view_is_lost(view, id)) {
+            continue;
+        }
+        if (report == NULL) {
+            return;
+        }
+        if (report->applied.count > 0 && (best == NULL || vector_time(&report->applied, self) >
+                                                              vector_time(&best->applied, self))) {
+            best = report;
+        }
+    }
+    if (best != NULL) {
+        effects->fetch_from = best->node;
+    } else {
+        effects->logs_floor = advance_phase(life, ON_ACTIVATE);
+        effects->is_data_lost = effects->logs_floor;
+    }
+}
+
 static void choose_fetch(struct replica_life *life,
                          const struct life_view *view,
                          node_id source,
@@ -186,9 +217,9 @@ static void choose_fetch(struct replica_life *life,
         continue_resync(life, view, effects);
     } else if (needs == LIFE_FETCH_ANY && source != NODE_NONE) {
         effects->fetch_from = source;
-    } else if (needs == LIFE_FETCH_ANY && move_step_starts_empty(view)) {
-        effects->logs_floor = advance_phase(life, ON_ACTIVATE);
-        effects->is_data_lost = effects->logs_floor;
+    } else if (needs == LIFE_FETCH_ANY && move_step_starts_empty(view) &&
+               life->phase == LIFE_JOINING) {
+        restart_shard(life, view, effects);
     }
 }
 

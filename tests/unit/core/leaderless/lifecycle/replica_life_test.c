@@ -88,6 +88,37 @@ TEST(a_shard_restarts_empty_only_if_all_replicas_are_lost_and_that_is_allowed)
     EXPECT(!step(idle).logs_floor);
 }
 
+/* Node 3 is the lost replica, and node 2 is leaving. */
+static struct life_effects restart_after_report(struct vector applied)
+{
+    static struct move_step move;
+    begin(false);
+    shard.replicas = (struct cluster_members){1, {3}};
+    shard.target = (struct cluster_members){1, {1}};
+    shard.abandoned = (struct cluster_members){1, {2}};
+    view.holders.members[0].is_now = view.holders.members[1].is_now = false;
+    view.holders.members[view.holders.count++] =
+        (struct holder){.node = 3, .origin = 3, .is_now = true};
+    view.lost = 1U << 2;
+    view.gives_up_lost = view.awaits_lost = true;
+    move = (struct move_step){.version = 1};
+    life.move = &move;
+    const struct life_event idle = {.kind = LIFE_CAN_FETCH, .peer = NODE_NONE};
+    const struct life_effects waiting = step(idle);
+    REQUIRE(!waiting.logs_floor && waiting.fetch_from == NODE_NONE);
+    const struct leaderless_message message = {.map_version = 1, .applied = applied};
+    step((struct life_event){.kind = LIFE_REPORTED, .peer = 2, .report = &message});
+    return step(idle);
+}
+
+TEST(a_lost_shard_restarts_from_a_leaving_replica_if_that_has_a_state)
+{
+    const struct life_effects effects =
+        restart_after_report((struct vector){.count = 1, .entries = {{10, 1}}});
+    EXPECT(effects.fetch_from == 2 && !effects.is_data_lost);
+    EXPECT(restart_after_report((struct vector){0}).is_data_lost);
+}
+
 TEST(a_listed_replica_without_a_state_does_not_wait_for_itself)
 {
     begin(false);
