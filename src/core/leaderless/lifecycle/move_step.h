@@ -35,6 +35,7 @@ struct move_step {
     size_t count;
     struct move_report reports[REPLICAS_MAX]; /* The latest of each node. */
     struct vector goal;
+    uint32_t leaver_ticks; /* How long a lost shard's restart has waited for live leavers. */
     bool has_goal;
     /* A resync (replica_life.h) has begun, so that the vector's floor can be raised to free
      * entries. */

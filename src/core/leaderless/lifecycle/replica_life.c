@@ -6,6 +6,9 @@
 #include "base/check.h"
 #include "base/mark.h"
 
+/* A replica without a state sends no report, so a live leaver is awaited only this many ticks. */
+#define LEAVER_TICKS_MAX 20
+
 enum trigger { ON_ACTIVATE, ON_VECTOR, ON_LEAVE, TRIGGER_COUNT };
 
 /* The next phase. A trigger without an entry changes nothing. */
@@ -182,16 +185,19 @@ static void restart_shard(struct replica_life *life,
     const struct move_report *best = NULL;
     const origin_id self = view->core->self;
     for (size_t i = 0; i < view->holders.count && view->awaits_lost; i++) {
-        const node_id id = view->holders.members[i].node;
-        const struct move_report *report = move_report_of(life, id);
-        if (id == self || life_view_is_lost(view, id)) {
+        const struct holder *holder = &view->holders.members[i];
+        const struct move_report *report = move_report_of(life, holder->node);
+        if (holder->node == self || life_view_is_lost(view, holder->node)) {
             continue;
         }
-        if (report == NULL) {
+        if (report == NULL && !holder->is_now && !holder->is_next &&
+            (!holder->is_live || life->move == NULL ||
+             life->move->leaver_ticks++ < LEAVER_TICKS_MAX)) {
             return;
         }
-        if (report->applied.count > 0 && (best == NULL || vector_time(&report->applied, self) >
-                                                              vector_time(&best->applied, self))) {
+        if (report != NULL && report->applied.count > 0 &&
+            (best == NULL ||
+             vector_time(&report->applied, self) > vector_time(&best->applied, self))) {
             best = report;
         }
     }

@@ -59,8 +59,8 @@ static struct leaderless_message message_of(const struct node_context *ctx,
     return (struct leaderless_message){.kind = kind, .map_version = ctx->view.map->version};
 }
 
-/* Tells a peer that is draining this node's replica that there are no writes left to fetch. Such a
- * report is never answered, or two nodes would answer each other forever. */
+/* Tells a peer that is draining this node's replica that there are no writes left to fetch. Such an
+ * empty report is never answered, or two nodes would answer each other forever. */
 static void send_drained(struct leaderless_shards *shards, node_id to, group_id group)
 {
     struct leaderless_message message = message_of(shards->ctx, LEADERLESS_MSG_REPORT);
@@ -558,8 +558,7 @@ static bool take_message(struct leaderless_shards *shards,
     if (message.kind == LEADERLESS_MSG_STABLE) {
         take_stable(shards, from, &message);
     } else if (replica == NULL && message.kind == LEADERLESS_MSG_REPORT &&
-               (message.applied.count > 0 || !message.is_done) &&
-               group_is_leaderless(shards->groups, group) &&
+               message.applied.count > 0 && group_is_leaderless(shards->groups, group) &&
                !groups_wants_replica(shards->ctx, group) &&
                shards->drained_ticket <= wal_durable(shards->ctx->wal)) {
         send_drained(shards, from, group);

@@ -119,6 +119,22 @@ TEST(a_lost_shard_restarts_from_a_leaving_replica_if_that_has_a_state)
     EXPECT(restart_after_report((struct vector){0}).is_data_lost);
 }
 
+TEST(a_lost_shard_restarts_although_replicas_without_a_state_send_no_report)
+{
+    const struct life_event idle = {.kind = LIFE_CAN_FETCH, .peer = NODE_NONE};
+    (void)restart_after_report((struct vector){.count = 1, .entries = {{10, 1}}});
+    life.move->count = 0;
+    for (int i = 0; i < 100; i++) {
+        (void)step(idle);
+    }
+    EXPECT(life.phase == LIFE_ACTIVATING);
+
+    (void)restart_after_report((struct vector){.count = 1, .entries = {{10, 1}}});
+    life.move->count = 0;
+    view.holders.members[1].is_next = true;
+    EXPECT(step(idle).is_data_lost);
+}
+
 TEST(a_listed_replica_without_a_state_does_not_wait_for_itself)
 {
     begin(false);
