@@ -2,7 +2,7 @@
 """Rolling restarts of a closed cluster under ioredis clients with the migration guide's settings:
 first with one shared user, then with a user for each client. A client's pause is its longest wait
 for an INCR during one rolling restart. It is lost if ioredis gives up, which the guide's handler of
-`end` would hide.
+`end` would hide. Each node is stopped once every client has been served since the last restart.
 
 TLS is left out: one process plays all applications, and their handshakes would queue in it for
 longer than the guide's timeouts.
@@ -81,6 +81,16 @@ def await_report(clients, number):
     return json.loads(lines[0])
 
 
+def restart(cluster, node, clients):
+    """Returns the clients' report."""
+    number = clients.stdout().count("\n")
+    cluster.processes[node].stop()
+    cluster.start(node)
+    cluster.wait_ready([node])
+    clients.send_signal(signal.SIGUSR2)
+    return await_report(clients, number)
+
+
 def measure(cluster, users, rounds):
     """Prints a row, and returns the clients that were lost and the median and p99 of the pauses."""
     ports = list(map(cluster.standalone, cluster.all_nodes()))
@@ -90,15 +100,10 @@ def measure(cluster, users, rounds):
     lost, pauses = 0, []
     try:
         await_report(clients, 0)
-        for number in range(1, rounds + 1):
-            for node in cluster.all_nodes():
-                cluster.processes[node].stop()
-                cluster.start(node)
-                cluster.wait_ready([node])
-            clients.send_signal(signal.SIGUSR2)
-            report = await_report(clients, number)
-            lost += report["lost"]
-            pauses += report["pauses"]
+        for _ in range(rounds):
+            reports = [restart(cluster, node, clients) for node in cluster.all_nodes()]
+            lost += sum(report["lost"] for report in reports)
+            pauses += map(max, *(report["pauses"] for report in reports))
     finally:
         clients.kill()
     median, p99 = statistics.median(pauses), statistics.quantiles(pauses, n=100)[-1]
