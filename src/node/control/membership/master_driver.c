@@ -332,9 +332,11 @@ static void plan(struct master_driver *driver)
 static bool may_plan(const struct master_driver *driver)
 {
     const struct node_context *ctx = driver->control->ctx;
-    /* The front end reports its listeners only after the node's first turns. */
+    /* The front end reports its listeners only after the node's first turns. A stopping master
+     * cannot wait for that: its successor must be announced before its clients are disconnected. */
     const bool knows_listeners =
         driver->listener_count > 0 || driver->sentinel.is_asked ||
+        peer_is_stopping(driver->control->links, ctx->self) ||
         ctx->now_ms >= driver->control->membership->first_turn_at_ms + CONNECT_MS;
     return driver->is_due && !driver->is_proposing && ctx->now_ms >= driver->plan_at_ms &&
            driver->majority_since_ms != 0 && knows_listeners &&
