@@ -91,6 +91,29 @@ def second_removal():
         Client(cluster).read_back(1, keys)
 
 
+@case("partitioned: the voter of two returns after both were removed, and hands its write over")
+def returns_to_removed_survivor():
+    with Partitioned((1, 2), 2) as cluster:
+        _, keys = filled(cluster)
+        cluster.kill(2)
+        Client(cluster).ask(1, "PUT", "lone", value="lone")
+        cluster.kill(1)
+        cluster.start(2)
+        wait_until(lambda: cluster.remove(2, 1)[0] == 200, SETTLE_S, "node 1 is removed")
+        contains(cluster.processes[2].stderr(), "event=goes_on_alone")
+        cluster.start(3)
+        wait_until(lambda: cluster.add(2, 3)[0] == 200, SETTLE_S, "node 3 is added")
+        equal(cluster.remove(3, 2)[0], 200)
+        wait_until_idle(cluster, 2)
+        cluster.start(1)
+        wait_until_handed_over(cluster, 1)
+        Client(cluster).read_back(3, [*keys, "lone"])
+        for node in (1, 2):
+            wait_until_idle(cluster, node)
+        for node in (1, 2):
+            equal(cluster.add(3, node)[0], 200)
+
+
 @case("partitioned: a partition of one node has K copies, which no answer shows")
 def short_partition():
     with Partitioned((1, 2), 2) as cluster:

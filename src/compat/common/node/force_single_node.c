@@ -46,11 +46,12 @@ int force_single_node_decide(const struct recover_disk *disk, char *error, size_
     return err;
 }
 
-/* Gives the new cluster's id the bits of the former one that its clients' tokens carry. */
+/* Gives the new cluster's id the bits of the former one that its clients' tokens carry. The
+ * other bits rise by a small drawn step (causal_descends_from). */
 static void keep_lineage(struct recover_plan *plan)
 {
-    const uint64_t drawn = plan->map->cluster_id & ~CAUSAL_LINEAGE_BITS;
-    plan->map->cluster_id = plan->former_id ^ (drawn != 0 ? drawn : CAUSAL_LINEAGE_BITS + 1);
+    const uint64_t step = (plan->map->cluster_id >> 48) + 1;
+    plan->map->cluster_id = plan->former_id + step * (CAUSAL_LINEAGE_BITS + 1);
 }
 
 static int apply_recovery(const struct recover_disk *disk,

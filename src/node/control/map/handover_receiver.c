@@ -5,6 +5,7 @@
 #include "node/context/context.h"
 #include "node/control/map/handover.h"
 #include "node/control/map/private.h"
+#include "node/control/map/removal.h"
 #include "node/control/state.h"
 #include "node/groups/groups.h"
 #include "node/leaderless/moves/adoption.h"
@@ -19,6 +20,17 @@ static void name_replica(struct node_context *ctx, group_id group, struct handov
     const struct cluster_members *replicas = &cluster_map_shard(ctx->view.map, group)->replicas;
     const node_id id = replicas->nodes[prng_below(&ctx->prng, replicas->count)];
     answer->next = cluster_map_node(ctx->view.map, id)->peer;
+}
+
+/* The sender may know only nodes that have been removed since. The members that this one knew may
+ * be gone too, so it sometimes names none, and the sender then tries its next address. */
+static void name_later_member(struct control *control, struct handover_answer *answer)
+{
+    const struct removal *removal = control->removal;
+    const size_t at = prng_below(&control->ctx->prng, removal->member_count + 1U);
+    if (at < removal->member_count) {
+        answer->next = removal->members[at];
+    }
 }
 
 static void take_batch(struct control *control,
@@ -93,6 +105,9 @@ void handover_answer_offer(struct control *control,
     const struct node_context *ctx = control->ctx;
     const struct cluster_map *map = ctx->view.map;
     *out_answer = (struct handover_answer){.number = offer->number, .verdict = HANDOVER_GO_ON};
+    if (control->removal != NULL && control->removal->nonce != offer->source.nonce) {
+        name_later_member(control, out_answer);
+    }
     if (!ctx->booted || ctx->is_leaving || ctx->has_split_brain ||
         !node_has_version(ctx, CLUSTER_VERSION_8)) {
         return;

@@ -10,7 +10,9 @@
 #include "core/cluster/planner/last_replica.h"
 #include "core/cluster/zones.h"
 #include "db/map_buf.h"
+#include "node/context/causal.h"
 #include "node/context/context.h"
+#include "node/control/disaster/excluded_nodes.h"
 #include "node/control/membership/advertise.h"
 #include "node/control/membership/join/invite.h"
 #include "node/control/membership/join/joining.h"
@@ -567,6 +569,10 @@ void join_handler_receive(struct control *control,
     join_request_read(r, &asked);
     if (!r->failed && !control->ctx->booted && asked.is_member) {
         joining_refer(control, cluster_id, &asked.node.peer);
+    } else if (!r->failed && asked.is_member &&
+               causal_descends_from(node_cluster_id(control->ctx), cluster_id)) {
+        const struct known_cluster former = {cluster_id, asked.node.peer};
+        excluded_nodes_dismiss(control, from, asked.node.nonce, &former, false);
     }
     /* A node that asks to join belongs to no cluster yet, and has no id. */
     const bool is_in_place = asked.is_member ? cluster_id == node_cluster_id(control->ctx)

@@ -8,6 +8,7 @@
 #include "core/cluster/version.h"
 #include "core/cluster/zones.h"
 #include "db/map_buf.h"
+#include "node/context/causal.h"
 #include "node/context/context.h"
 #include "node/control/lifecycle/lifecycle.h"
 #include "node/control/map/removal.h"
@@ -304,7 +305,9 @@ static void send_referral(struct control *control,
 
 bool joining_was_removed_from(const struct control *control, uint64_t cluster_id)
 {
-    return control->removal != NULL && control->removal->cluster_id == cluster_id;
+    const struct removal *removal = control->removal;
+    return removal != NULL && (removal->cluster_id == cluster_id ||
+                               causal_descends_from(removal->cluster_id, cluster_id));
 }
 
 void joining_refer(struct control *control,
@@ -390,10 +393,14 @@ void joining_asked_who(struct control *control, uint64_t cluster_id, struct read
     }
     /* Without an alias, the sender offers a seat in its map, which may predate this node's removal.
      * It repeats the offer while it sees that seat. A request after that would undo the removal. */
-    if (alias.text[0] == '\0' && !control->ctx->options.invited_only &&
-        joining_was_removed_from(control, cluster_id)) {
-        send_join_request(control, &member, NULL);
-        return;
+    if (alias.text[0] == '\0' && joining_was_removed_from(control, cluster_id)) {
+        if (cluster_id != control->removal->cluster_id) {
+            return; /* The sender was removed first, but has a quorum in its former cluster. */
+        }
+        if (!control->ctx->options.invited_only) {
+            send_join_request(control, &member, NULL);
+            return;
+        }
     }
     joining->contacts.addresses[0] = member; /* The latest inviter wins: an operator may retry. */
     joining->contacts.count = 1;

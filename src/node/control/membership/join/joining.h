@@ -59,7 +59,8 @@ bool joining_has_forbidden_zone(const struct node_context *ctx);
 void joining_refused_as_member(struct control *control, struct reader r);
 /* `cluster_id` is the sender's. With 0, the message is a referral and not an invitation. */
 void joining_asked_who(struct control *control, uint64_t cluster_id, struct reader *r);
-/* This node has started again empty after its removal from that cluster. */
+/* This node has started again empty after its removal from that cluster, or from one that went
+ * on alone from it. */
 bool joining_was_removed_from(const struct control *control, uint64_t cluster_id);
 /* Call when the node at `asker` takes this node for a member of `cluster_id`. If this node was
  * removed from that cluster, it replies with a PEER_WHO that names a member from its stored

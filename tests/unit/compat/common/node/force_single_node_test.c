@@ -93,6 +93,8 @@ static bool starts_alone(void)
     REQUIRE(node_cluster_id(node->ctx) == map->cluster_id &&
             map->node_count == (is_alone ? 1U : 2U));
     REQUIRE(((map->cluster_id ^ former_id) & CAUSAL_LINEAGE_BITS) == 0);
+    REQUIRE(causal_descends_from(map->cluster_id, former_id) == is_alone);
+    REQUIRE(!causal_descends_from(former_id, map->cluster_id));
     REQUIRE(node_former_cluster(node->control) == (is_alone ? former_id : 0));
     fault_world_kill(&f, left, 0);
     return is_alone;
