@@ -106,9 +106,11 @@ static bool limit_outdated_sender(const struct raft *raft, struct raft_message *
     if (message->kind == RAFT_MSG_HEARTBEAT_REPLY) {
         message->context = 0;
     }
-    return message->kind != RAFT_MSG_PRE_VOTE && message->kind != RAFT_MSG_VOTE &&
-           (message->kind != RAFT_MSG_APPEND_REPLY ||
-            !raft_configuration_is_joint(&raft->configuration));
+    if (message->kind == RAFT_MSG_PRE_VOTE) {
+        return message->term < raft->hard.term; /* Raft refuses it, and tells its term. */
+    }
+    return message->kind != RAFT_MSG_VOTE && (message->kind != RAFT_MSG_APPEND_REPLY ||
+                                              !raft_configuration_is_joint(&raft->configuration));
 }
 
 /* Room for the entries of one message. */
