@@ -11,7 +11,8 @@
  * the writes are stable, the whole file is offered again.
  *
  * If the map does not await the node, later deletions may be forgotten. The file is then *set
- * aside*: it is kept and reported, and is sent only if an operator renames it.
+ * aside*: it is kept and reported, and is sent only if an operator renames it. So is a file whose
+ * writes were taken, but do not become stable while the removed node holds a member's address.
  */
 #ifndef Q_NODE_CONTROL_MAP_HANDOVER_H
 #define Q_NODE_CONTROL_MAP_HANDOVER_H

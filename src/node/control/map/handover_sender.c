@@ -21,6 +21,8 @@
 #define POLL_MS  100
 /* The rest of a batch is skipped after this many answers in a row that take nothing. */
 #define RETRIES_MAX 16
+/* A node that holds a member's address asks this often whether its writes are stable. */
+#define POLLS_MAX 100
 /* The pause between passes doubles up to this. */
 #define PAUSE_MS_MAX 10000
 
@@ -158,6 +160,15 @@ static void go_on(struct handover *handover,
     }
 }
 
+/* Whether this node only runs to send its files, at an address that the cluster keeps for another
+ * data directory. No write may become stable until that one runs there. */
+static bool blocks_member(const struct control *control)
+{
+    return control->ctx->is_leaving &&
+           cluster_map_node_by_peer(control->metadata->last_map,
+                                    bytes_of_text(control->ctx->options.self)) != NULL;
+}
+
 static void take_answer(struct control *control, const struct handover_answer *answer)
 {
     struct handover *handover = control->metadata->handover;
@@ -165,6 +176,11 @@ static void take_answer(struct control *control, const struct handover_answer *a
         return;
     }
     handover->is_unanswered = false;
+    if (answer->verdict == HANDOVER_GO_ON && handover->is_at_end && blocks_member(control) &&
+        ++handover->retries > POLLS_MAX) {
+        finish_file(control, "members took its writes, but a replica needs this node's address");
+        return;
+    }
     switch (answer->verdict) {
     case HANDOVER_GO_ON: go_on(handover, control->ctx, answer); return;
     case HANDOVER_REFUSED: finish_file(control, "the cluster no longer awaits it"); return;

@@ -23,3 +23,16 @@ TEST(clusters_become_whole_again_after_empty_restarts)
     EXPECT(failures == 0);
     EXPECT(rebuilds > 0 || seeds.count == 1);
 }
+
+/* An old disk returns to an address that a replica needs, and its writes never become stable. */
+TEST(a_removed_node_frees_the_address_that_its_handover_waits_for)
+{
+    static const uint64_t seeds[] = {95000252, 95000657, 95000744};
+    log_configure(LOG_OFF, false);
+    for (size_t i = 0; i < sizeof seeds / sizeof seeds[0]; i++) {
+        struct violation violation = {0};
+        seeds_announce(seeds[i]);
+        (void)empty_restarts_run(seeds[i], &violation);
+        EXPECT(!violation.found);
+    }
+}
