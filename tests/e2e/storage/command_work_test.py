@@ -85,9 +85,14 @@ class Counter:
             self.cliffs[name] = f"{self.small[name]} steps, then {steps}: {work}"
 
     def is_idle(self):
+        """A leaderless read looks its key up twice while the disk counts as slow, which it does for
+        some seconds after the background work has stalled a read."""
         before = self.node.work()
         time.sleep(IDLE_S)
-        return steps_of(self.node.work_since(before)) == 0
+        if steps_of(self.node.work_since(before)) > 0:
+            return False
+        self.node.send([("GET", "absent")])
+        return self.node.work_since(before)["gets"] <= 1
 
     def once(self, lines):
         """A command that outlasts its time slice starts again, and so can do its work twice.
