@@ -69,6 +69,7 @@ if(QUORATE_LTO AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_BUILD_TYPE STREQ
     node/raft/driver/disk_watch.c node/turn.c
     wire/duplex.c wire/frame.c
     # Leaderless rounds.
+    core/leaderless/deps.c
     core/leaderless/record.c core/leaderless/rounds/query_phase.c core/leaderless/vector.c
     node/leaderless/rounds/round_query.c node/leaderless/rounds/rounds.c
     # Scripts.

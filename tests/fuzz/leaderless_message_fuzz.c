@@ -33,6 +33,20 @@ static void try_message(struct bytes in)
     Q_CHECK(!w.failed && bytes_equal(again, in));
 }
 
+static void try_deps(struct bytes in)
+{
+    struct reader r = reader_of(in);
+    const struct bytes deps = deps_take(&r);
+    struct token token;
+    if (r.failed || !deps_decode(deps, &token)) {
+        return;
+    }
+    uint8_t rooms[3][DEPS_SIZE_MAX];
+    struct token back;
+    Q_CHECK(deps_decode(deps_encode(&token, true, rooms[0]), &back));
+    Q_CHECK(bytes_equal(deps_encode(&token, false, rooms[1]), deps_encode(&back, false, rooms[2])));
+}
+
 static void try_token(struct bytes in)
 {
     struct reader r = reader_of(in);
@@ -62,6 +76,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         (void)token_parse(in, KEY, &token);
     } else if (data[0] == 1) {
         try_token(in);
+        try_deps(in);
     } else {
         try_message(in);
     }

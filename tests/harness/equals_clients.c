@@ -61,10 +61,10 @@ struct equals_client *equals_client_of(struct equals *equals, node_id node, uint
 static void encode(struct equals_write *write, write_id id)
 {
     const uint8_t value[] = {(uint8_t)id, (uint8_t)(id >> 8)};
+    uint8_t deps[DEPS_SIZE_MAX];
     const struct leaderless_record record = {
         .version = write->version,
-        .has_deps = true,
-        .deps = write->deps,
+        .deps = deps_encode(&write->deps, id % 2 == 0, deps),
         .key = equals_key(write->key),
         .value = bytes_of(value, write->version.is_tombstone ? 0 : sizeof value),
     };

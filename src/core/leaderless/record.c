@@ -37,11 +37,12 @@ void leaderless_record_encode(const struct leaderless_record *record, struct wri
     Q_CHECK(record->is_head == (record->key.size == 0));
     Q_CHECK(record->value.size == 0 || record->is_merged ||
             (!record->is_head && !version->is_tombstone));
-    write_u8(w, (uint8_t)((version->is_tombstone ? FLAG_TOMBSTONE : 0) |
-                          (version->expires != 0 ? FLAG_EXPIRES : 0) |
-                          (record->has_deps ? FLAG_DEPS : 0) | (record->is_head ? FLAG_HEAD : 0) |
-                          (record->is_merged ? FLAG_MERGED : 0) |
-                          (version->stamp.hlc != 0 ? FLAG_STAMP : 0)));
+    write_u8(w,
+             (uint8_t)((version->is_tombstone ? FLAG_TOMBSTONE : 0) |
+                       (version->expires != 0 ? FLAG_EXPIRES : 0) |
+                       (record->deps.size > 0 ? FLAG_DEPS : 0) | (record->is_head ? FLAG_HEAD : 0) |
+                       (record->is_merged ? FLAG_MERGED : 0) |
+                       (version->stamp.hlc != 0 ? FLAG_STAMP : 0)));
     write_u32(w, version->dot.origin);
     write_u64(w, version->dot.hlc);
     if (version->expires != 0) {
@@ -50,9 +51,7 @@ void leaderless_record_encode(const struct leaderless_record *record, struct wri
     if (version->stamp.hlc != 0) {
         leaderless_stamp_encode(version, w);
     }
-    if (record->has_deps) {
-        token_encode(&record->deps, w);
-    }
+    write_bytes(w, record->deps);
     if (!record->is_head) {
         write_sized(w, record->key);
     }
@@ -71,16 +70,16 @@ static bool is_value(const struct leaderless_record *record)
            (crdt.bytes.size == 0 || !record->is_head);
 }
 
-int leaderless_record_decode(struct bytes in, struct leaderless_record *out_record)
+/* Splits the bytes into fields. Returns false if those are malformed, but does not look into the
+ * dependencies and the value. */
+static bool split(struct bytes in, struct leaderless_record *record)
 {
     struct reader r = reader_of(in);
     const unsigned flags = read_u8(&r);
-    struct leaderless_record *record = out_record;
-    leaderless_record_clear(record);
+    *record = (struct leaderless_record){0};
     record->version.is_tombstone = (flags & FLAG_TOMBSTONE) != 0;
     record->is_head = (flags & FLAG_HEAD) != 0;
     record->is_merged = (flags & FLAG_MERGED) != 0;
-    record->has_deps = (flags & FLAG_DEPS) != 0;
     record->version.dot.origin = read_u32(&r);
     record->version.dot.hlc = read_u64(&r);
     if ((flags & FLAG_EXPIRES) != 0) {
@@ -89,20 +88,33 @@ int leaderless_record_decode(struct bytes in, struct leaderless_record *out_reco
     if ((flags & FLAG_STAMP) != 0) {
         leaderless_stamp_decode(&r, &record->version);
     }
-    if (record->has_deps) {
-        token_decode(&r, &record->deps);
+    if ((flags & FLAG_DEPS) != 0) {
+        record->deps = deps_take(&r);
     }
     if (!record->is_head) {
         record->key = read_sized(&r);
     }
     record->value = read_bytes(&r, reader_left(&r));
     const bool has_key = record->key.size > 0 && record->key.size <= KEY_SIZE_MAX;
-    if (!reader_is_done(&r) || flags > FLAGS_ALL || !version_exists(&record->version) ||
-        (record->version.expires == 0) != ((flags & FLAG_EXPIRES) == 0) ||
-        has_key == record->is_head || !is_value(record)) {
-        return Q_EPROTO;
-    }
-    return Q_OK;
+    return reader_is_done(&r) && flags <= FLAGS_ALL && version_exists(&record->version) &&
+           (record->version.expires == 0) == ((flags & FLAG_EXPIRES) == 0) &&
+           has_key != record->is_head;
+}
+
+int leaderless_record_decode(struct bytes in, struct leaderless_record *out_record)
+{
+    struct token token;
+    const bool is_valid =
+        split(in, out_record) && is_value(out_record) && deps_decode(out_record->deps, &token);
+    return is_valid ? Q_OK : Q_EPROTO;
+}
+
+struct leaderless_record leaderless_record_of(struct bytes in)
+{
+    struct leaderless_record record;
+    const bool is_sound = split(in, &record);
+    Q_CHECK(is_sound);
+    return record;
 }
 
 struct bytes leaderless_record_head(const struct leaderless_record *record)
@@ -135,10 +147,7 @@ struct dot leaderless_record_dot(struct bytes in)
 
 struct bytes leaderless_record_key(struct bytes in)
 {
-    struct leaderless_record record;
-    const int err = leaderless_record_decode(in, &record);
-    Q_CHECK(err == Q_OK);
-    return record.key;
+    return leaderless_record_of(in).key;
 }
 
 bool leaderless_record_merges(struct bytes in)

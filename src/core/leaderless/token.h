@@ -117,7 +117,11 @@ void token_find_missing(const struct token *token,
                         hlc_time limit,
                         struct vector *out_missing);
 
-#define TOKEN_SIZE_MAX (27 + 16 * TOKEN_EXACT_MAX + 12 * TOKEN_OTHERS_MAX)
+/* Whether the entries ascend, and those of leaderless shards are in (floor, seen]. */
+bool token_is_valid(const struct token *token);
+
+#define TOKEN_SIZE(exact_count, others_count) (27 + 16 * (exact_count) + 12 * (others_count))
+#define TOKEN_SIZE_MAX                        TOKEN_SIZE(TOKEN_EXACT_MAX, TOKEN_OTHERS_MAX)
 void token_encode(const struct token *token, struct writer *w);
 /* Sets r->failed on anything but what token_encode writes. */
 void token_decode(struct reader *r, struct token *out_token);

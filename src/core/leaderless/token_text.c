@@ -35,35 +35,21 @@ static bool is_in_order(const struct token *token, struct dot dot)
                                      : dot.hlc > token->floor && dot.hlc <= token->seen;
 }
 
-static bool read_exact(struct reader *r, struct token *token)
+bool token_is_valid(const struct token *token)
 {
+    bool is_valid = token->floor <= token->seen;
     uint64_t last = 0;
     for (size_t i = 0; i < token->exact_count; i++) {
-        struct token_exact *entry = &token->exact[i];
-        entry->shard = read_u32(r);
-        entry->dot.origin = read_u32(r);
-        entry->dot.hlc = read_u64(r);
+        const struct token_exact *entry = &token->exact[i];
         const uint64_t place = (uint64_t)entry->shard << 32 | entry->dot.origin;
-        if (!is_in_order(token, entry->dot) || (i > 0 && place <= last)) {
-            return false;
-        }
+        is_valid = is_valid && is_in_order(token, entry->dot) && (i == 0 || place > last);
         last = place;
     }
-    return true;
-}
-
-static bool read_others(struct reader *r, struct token *token)
-{
     for (size_t i = 0; i < token->others_count; i++) {
-        struct dot *entry = &token->others[i];
-        entry->origin = read_u32(r);
-        entry->hlc = read_u64(r);
-        if (!is_in_order(token, *entry) ||
-            (i > 0 && entry->origin <= token->others[i - 1].origin)) {
-            return false;
-        }
+        is_valid = is_valid && is_in_order(token, token->others[i]) &&
+                   (i == 0 || token->others[i].origin > token->others[i - 1].origin);
     }
-    return true;
+    return is_valid;
 }
 
 void token_decode(struct reader *r, struct token *out_token)
@@ -78,11 +64,21 @@ void token_decode(struct reader *r, struct token *out_token)
     token.map_version = read_u64(r);
     token.floor = read_u64(r);
     token.seen = read_u64(r);
-    const bool fits = format == FORMAT && token.exact_count <= TOKEN_EXACT_MAX &&
-                      token.others_count <= TOKEN_OTHERS_MAX && token.floor <= token.seen;
-    if (!fits || !read_exact(r, &token) || !read_others(r, &token)) {
+    if (format != FORMAT || token.exact_count > TOKEN_EXACT_MAX ||
+        token.others_count > TOKEN_OTHERS_MAX) {
         r->failed = true;
+        return;
     }
+    for (size_t i = 0; i < token.exact_count; i++) {
+        token.exact[i].shard = read_u32(r);
+        token.exact[i].dot.origin = read_u32(r);
+        token.exact[i].dot.hlc = read_u64(r);
+    }
+    for (size_t i = 0; i < token.others_count; i++) {
+        token.others[i].origin = read_u32(r);
+        token.others[i].hlc = read_u64(r);
+    }
+    r->failed = r->failed || !token_is_valid(&token);
     if (r->failed) {
         return;
     }

@@ -9,7 +9,7 @@
 
 #define VALUE_TOMBSTONE    'T'
 #define GONE_SINCE_1970_MS 1
-#define HEAD_MAX           (VALUE_HEADER_SIZE_MAX + 13 + LEADERLESS_STAMP_SIZE + TOKEN_SIZE_MAX)
+#define HEAD_MAX           (VALUE_HEADER_SIZE_MAX + 13 + LEADERLESS_STAMP_SIZE + DEPS_SIZE_MAX)
 
 enum row_flag { ROW_HAS_TOKEN = 1, ROW_HAS_STAMP = 2, ROW_HAS_PART = 4 };
 
@@ -39,8 +39,7 @@ static int parse_row(const struct value *row,
     const bool is_merged = value_is_merged(row->type);
     const bool is_tombstone =
         row->type == VALUE_TOMBSTONE || (is_merged && row->expires_ms == GONE_SINCE_1970_MS);
-    leaderless_record_clear(out_record);
-    out_record->is_merged = is_merged;
+    *out_record = (struct leaderless_record){.is_merged = is_merged};
     out_record->version.is_tombstone = is_tombstone;
     out_record->version.expires = is_tombstone ? 0 : hlc_from_ms(row->expires_ms);
     out_record->version.dot.origin = read_u32(&r);
@@ -50,9 +49,8 @@ static int parse_row(const struct value *row,
         leaderless_stamp_decode(&r, &out_record->version);
     }
     out_record->part_expires = (flags & ROW_HAS_PART) != 0 ? read_u64(&r) : 0;
-    out_record->has_deps = (flags & ROW_HAS_TOKEN) != 0;
-    if (out_record->has_deps) {
-        token_decode(&r, &out_record->deps);
+    if ((flags & ROW_HAS_TOKEN) != 0) {
+        out_record->deps = deps_take(&r);
     }
     out_record->key = key;
     out_record->value = read_bytes(&r, reader_left(&r));
@@ -63,20 +61,18 @@ static int parse_row(const struct value *row,
 
 void stored_skip_head(struct reader *r)
 {
-    struct token deps;
     (void)read_u32(r);
     const uint8_t flags = read_u8(r);
     (void)read_bytes(r, (flags & ROW_HAS_STAMP) != 0 ? LEADERLESS_STAMP_SIZE : 0);
     (void)read_bytes(r, (flags & ROW_HAS_PART) != 0 ? 8 : 0);
     if ((flags & ROW_HAS_TOKEN) != 0) {
-        token_decode(r, &deps);
+        (void)deps_take(r);
     }
 }
 
 int stored_read(struct machine *machine, struct bytes key, struct stored_version *out_stored)
 {
-    leaderless_record_clear(&out_stored->record);
-    out_stored->record.key = key;
+    out_stored->record = (struct leaderless_record){.key = key};
     int err = value_read_stored(machine, key, &out_stored->row);
     if (err == Q_OK && out_stored->row.exists) {
         err = parse_row(&out_stored->row, key, &out_stored->record);
@@ -118,7 +114,7 @@ void stored_write(struct machine *machine,
     struct writer w = writer_of(head, sizeof head);
     value_header_write(&w, &header);
     write_u32(&w, version->dot.origin);
-    write_u8(&w, (uint8_t)((record->has_deps ? ROW_HAS_TOKEN : 0) |
+    write_u8(&w, (uint8_t)((record->deps.size > 0 ? ROW_HAS_TOKEN : 0) |
                            (version->stamp.hlc != 0 ? ROW_HAS_STAMP : 0) |
                            (record->part_expires != 0 ? ROW_HAS_PART : 0)));
     if (version->stamp.hlc != 0) {
@@ -127,9 +123,7 @@ void stored_write(struct machine *machine,
     if (record->part_expires != 0) {
         write_u64(&w, record->part_expires);
     }
-    if (record->has_deps) {
-        token_encode(&record->deps, &w);
-    }
+    write_bytes(&w, record->deps);
     Q_CHECK(!w.failed);
     struct buf *row = &machine->value;
     buf_clear(row);
@@ -256,7 +250,11 @@ static bool next_row(struct walk *walk, int *out_err)
         *out_err = Q_ECORRUPT;
         return false;
     }
+    struct token deps;
     *out_err = parse_row(&row, key, &walk->record);
+    if (*out_err == Q_OK && !deps_decode(walk->record.deps, &deps)) {
+        *out_err = Q_ECORRUPT; /* A peer would refuse the whole page, again and again. */
+    }
     return *out_err == Q_OK;
 }
 

@@ -3,7 +3,7 @@
  *
  * A KEY row is a value header (machine/keys.h), then
  *     origin u32 | flags u8 | stamp, as in a record, if flag 2 | part_expires u64, if flag 4 |
- *     causal token, if flag 1 | value
+ *     dependencies (deps.h), if flag 1 | value
  *
  * A deletion (tombstone) is a row of type 'T' with an expiry time in 1970, so that code that walks
  * over keys (SCAN, DBSIZE) needs to know nothing of deletions. A CRDT value
@@ -38,7 +38,7 @@ struct stored_version {
 /* Advances `r` past the fields that precede the value in a row's contents. */
 void stored_skip_head(struct reader *r);
 /* Reads a key through the overlay. Q_OK, also when there is nothing; Q_ECORRUPT or the engine's
- * error. */
+ * error. The dependencies are not checked: most are overwritten unread. */
 int stored_read(struct machine *machine, struct bytes key, struct stored_version *out_stored);
 void stored_release(struct machine *machine, struct stored_version *stored);
 /* Stores `record`, replacing the version `before`. */
@@ -65,7 +65,8 @@ struct stored_purge {
 int stored_purge(struct machine *machine, struct stored_purge *purge);
 
 /* stored_walk visits a group's versions from the scan position *place on, until `visit` returns
- * false or `keys_max` keys were looked at. *place is then where to continue, or 0 at the end. */
+ * false or `keys_max` keys were looked at. *place is then where to continue, or 0 at the end.
+ * Malformed dependencies give Q_ECORRUPT. */
 typedef bool (*stored_visit_fn)(void *context, const struct leaderless_record *record);
 int stored_walk(struct engine *engine,
                 group_id group,

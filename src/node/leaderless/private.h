@@ -164,6 +164,17 @@ static inline void leaderless_log_own_write(struct leaderless_replica *replica,
     leaderless_log_append(replica, LEADERLESS_ENTRY_WRITE, payload, answer_to);
 }
 
+/* replica_log.c */
+/* Encodes what is not stable of `token` as a version's dependencies. The result borrows `room`. */
+struct bytes leaderless_deps_of(const struct leaderless_shards *shards,
+                                const struct token *token,
+                                uint8_t room[DEPS_SIZE_MAX]);
+/* Drops what is stable from the dependencies of a stored version, which then borrow `room`. If they
+ * are malformed, the node fails and this returns false. */
+bool leaderless_trim_deps(const struct leaderless_shards *shards,
+                          struct leaderless_record *record,
+                          uint8_t room[DEPS_SIZE_MAX]);
+
 /* holders.c */
 /* Whether the replica may serve, and is no guest of its shard. */
 bool leaderless_replica_coordinates(const struct leaderless_replica *replica);

@@ -1,6 +1,4 @@
 /* Compares one key across all replicas, and finds the majority's version. */
-#include "base/check.h"
-#include "base/err.h"
 #include "base/hash.h"
 #include "db/machine/keys.h"
 #include "node/leaderless/repair/scrub_private.h"
@@ -10,8 +8,7 @@ static void read_key(struct scrub_reply *opinion)
     opinion->has_key = reader_left(&opinion->rest) > 0;
     if (opinion->has_key) {
         opinion->payload = read_sized(&opinion->rest);
-        const int err = leaderless_record_decode(opinion->payload, &opinion->record);
-        Q_CHECK(err == Q_OK);
+        opinion->record = leaderless_record_of(opinion->payload);
         opinion->place = key_place(opinion->record.key);
     }
 }

@@ -193,9 +193,8 @@ static void note_unlisted(struct stranded_list *list, hlc_time time)
 void stranded_note(struct leaderless_replica *replica, raft_index index)
 {
     const struct leaderless_entry *entry = leaderless_entry_at(replica, index);
-    struct leaderless_record record;
-    const int err = leaderless_record_decode(payload_bytes(entry->payload), &record);
-    Q_CHECK(err == Q_OK && entry->kind == LEADERLESS_ENTRY_REPAIR);
+    const struct leaderless_record record = leaderless_record_of(payload_bytes(entry->payload));
+    Q_CHECK(entry->kind == LEADERLESS_ENTRY_REPAIR);
     /* Pages of a state transfer would fill the lists, and the version vector covers nearly all
      * their writes at the end of the transfer. */
     const bool is_page = entry->answer_to.node == NODE_NONE &&

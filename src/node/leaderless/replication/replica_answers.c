@@ -39,10 +39,6 @@ static struct bytes record_of(struct leaderless_shards *shards,
     if (!version_exists(&record.version)) {
         return bytes_of(NULL, 0);
     }
-    /* Drop the dependencies that every replica has (stable ones). Dependencies on Raft shards
-     * remain. */
-    token_drop_stable(&record.deps, shards->stable.time);
-    record.has_deps = record.has_deps && token_is_kept(&record.deps, shards->stable.time);
     if (!with_value) {
         record.is_head = true;
         record.key = bytes_of(NULL, 0);
@@ -65,6 +61,11 @@ void leaderless_replica_answer(struct leaderless_replica *replica,
     const int err = stored_read(&replica->machine, key, &stored);
     if (err != Q_OK) {
         node_check_read(shards->ctx, err);
+        return;
+    }
+    uint8_t deps[DEPS_SIZE_MAX];
+    if (!leaderless_trim_deps(shards, &stored.record, deps)) {
+        stored_release(&replica->machine, &stored);
         return;
     }
     const struct leaderless_message message = {

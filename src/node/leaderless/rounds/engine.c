@@ -41,8 +41,10 @@ static void describe_replica(const struct leaderless_replica *replica,
         buf_append_format(&out->has, "%s%" PRIu32 ":%" PRIu64, i > 0 ? " " : "",
                           applied->entries[i].origin, hlc_to_ms(applied->entries[i].hlc));
     }
-    for (size_t i = 0; record->has_deps && i < record->deps.exact_count; i++) {
-        const struct token_exact *exact = &record->deps.exact[i];
+    struct token deps;
+    const size_t count = deps_decode(record->deps, &deps) ? deps.exact_count : 0;
+    for (size_t i = 0; i < count; i++) {
+        const struct token_exact *exact = &deps.exact[i];
         buf_append_format(&out->after, "%s%" PRIu32 "/%" PRIu32 ":%" PRIu64, i > 0 ? " " : "",
                           exact->shard, exact->dot.origin, hlc_to_ms(exact->dot.hlc));
     }

@@ -151,8 +151,7 @@ void round_take_query_answer(struct round *round,
     }
     struct leaderless_record record = {0};
     if (answer->record.size > 0) {
-        const int err = leaderless_record_decode(answer->record, &record);
-        Q_CHECK(err == Q_OK); /* Validated when the message was decoded. */
+        record = leaderless_record_of(answer->record);
         record.key = round->key;
     }
     /* Ignore a version from a clock that is far ahead: no timestamp can exceed it yet. Other

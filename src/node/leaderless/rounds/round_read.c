@@ -26,8 +26,7 @@ static struct leaderless_record chosen_record(const struct round *round)
             dot_compare(leaderless_record_dot(payload_bytes(answer)), read->chosen.dot) != 0) {
             continue;
         }
-        const int err = leaderless_record_decode(payload_bytes(answer), &record);
-        Q_CHECK(err == Q_OK);
+        record = leaderless_record_of(payload_bytes(answer));
         break;
     }
     record.is_head = false;
@@ -143,7 +142,10 @@ static void add_dependencies(struct round *round, const struct leaderless_record
     const group_id group = round->request->group;
     const struct dot dot = record->version.dot;
     const struct crdt crdt = crdt_store_decode(record);
-    token_saw(&round->token, group, dot, record->has_deps ? &record->deps : NULL);
+    struct token deps;
+    const bool is_sound = deps_decode(record->deps, &deps);
+    Q_CHECK(is_sound); /* Validated with the answer. */
+    token_saw(&round->token, group, dot, record->deps.size > 0 ? &deps : NULL);
     for (size_t i = 0; i < crdt.seen.count; i++) {
         token_need(&round->token, group, crdt.seen.entries[i]);
     }

@@ -22,19 +22,17 @@ static struct payload *make_record(struct round *round,
                                    hlc_time time)
 {
     const struct leaderless_shards *shards = round->shards;
+    uint8_t deps[DEPS_SIZE_MAX];
     struct leaderless_record record = {
         .version = {.dot = {time, shards->ctx->self},
                     .stamp = round->copy.stamp,
                     .had_value = round->has_replaced,
                     .is_tombstone = round->is_deletion,
                     .expires = round->expires},
-        .has_deps = true,
-        .deps = round->token,
+        .deps = leaderless_deps_of(shards, &round->token, deps),
         .key = round->key,
         .value = round->value,
     };
-    token_drop_stable(&record.deps, shards->stable.time);
-    record.has_deps = token_is_kept(&record.deps, shards->stable.time);
     /* A superseded attempt of a retried write must not become a CRDT delta, which would remove what
      * was added to the key since. */
     if (!round->is_superseded && crdt_store_is_due(replica, round) &&

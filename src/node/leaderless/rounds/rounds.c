@@ -654,8 +654,7 @@ void rounds_answered(struct leaderless_shards *shards,
     }
     struct leaderless_record record = {.is_head = true};
     if (message->record.size > 0) {
-        const int err = leaderless_record_decode(message->record, &record);
-        Q_CHECK(err == Q_OK); /* Validated when the message was decoded. */
+        record = leaderless_record_of(message->record);
     }
     if (round->level >= LEADERLESS_QUORUM &&
         leaderless_clock_is_refused(shards, record.version.dot.hlc)) {

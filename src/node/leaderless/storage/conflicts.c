@@ -31,12 +31,13 @@ static bool is_conflict(const struct leaderless_replica *replica,
 {
     const struct dot own = stored->version.dot;
     const struct dot other = arrived->version.dot;
+    struct token seen;
     return own.origin == replica->core.self && other.origin != replica->core.self &&
            dot_compare(version_stamp(&arrived->version), version_stamp(&stored->version)) < 0 &&
            !vector_covers(leaderless_replica_vector(replica), other) &&
            crdt_store_newest_is_set_or_del(stored) && crdt_store_newest_is_set_or_del(arrived) &&
            expired_values_emptied_at(stored) == 0 && expired_values_emptied_at(arrived) == 0 &&
-           !(stored->has_deps && token_has(&stored->deps, replica->group, other));
+           deps_decode(stored->deps, &seen) && !token_has(&seen, replica->group, other);
 }
 
 void conflicts_detect(const struct leaderless_replica *replica,

@@ -63,17 +63,19 @@ struct crdt crdt_scratch_merge(struct leaderless_replica *replica,
 /* ---- stored values ---- */
 
 /* Merges the causal dependencies of both versions, without those that all replicas have. */
-static void merge_tokens(const struct leaderless_replica *replica,
-                         const struct leaderless_record *before,
-                         const struct leaderless_record *news,
-                         struct leaderless_record *out)
+static struct bytes merge_tokens(const struct leaderless_replica *replica,
+                                 const struct leaderless_record *before,
+                                 const struct leaderless_record *news,
+                                 uint8_t room[DEPS_SIZE_MAX])
 {
-    out->deps = before->has_deps ? before->deps : (struct token){0};
-    if (news->has_deps) {
-        token_merge(&out->deps, &news->deps);
+    struct token all;
+    struct token added;
+    if (!deps_decode(before->deps, &all) || !deps_decode(news->deps, &added)) {
+        node_check_read(replica->ctx, Q_ECORRUPT);
+        return before->deps;
     }
-    token_drop_stable(&out->deps, replica->shards->stable.time);
-    out->has_deps = token_is_kept(&out->deps, replica->shards->stable.time);
+    token_merge(&all, &added);
+    return leaderless_deps_of(replica->shards, &all, room);
 }
 
 size_t crdt_store_tombstones_size(const struct leaderless_shards *shards)
@@ -122,7 +124,8 @@ bool crdt_store_store(struct leaderless_replica *replica,
                              ? news->version.dot
                              : before->version.dot;
     crdt_describe(&crdt, &record.version);
-    merge_tokens(replica, before, news, &record);
+    uint8_t deps[DEPS_SIZE_MAX];
+    record.deps = merge_tokens(replica, before, news, deps);
     note_tombstones(replica->shards, &crdt, record.version.dot.hlc);
     Q_MARK(LEADERLESS_MERGED);
     const bool has_changed = !bytes_equal(crdt.bytes, held.bytes);

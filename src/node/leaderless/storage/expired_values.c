@@ -64,12 +64,11 @@ static bool write_copy(struct leaderless_replica *replica,
     }
     version.stamp = version_stamp(&version);
     version.dot = (struct dot){time, shards->ctx->self};
-    struct leaderless_record record = {.version = version, .key = key};
     /* A reader that finds the key expired depends on what the string's writer had seen. */
-    if (expired->has_deps) {
-        record.deps = expired->deps;
-        token_drop_stable(&record.deps, shards->stable.time);
-        record.has_deps = token_is_kept(&record.deps, shards->stable.time);
+    struct leaderless_record record = {.version = version, .key = key, .deps = expired->deps};
+    uint8_t deps[DEPS_SIZE_MAX];
+    if (!leaderless_trim_deps(shards, &record, deps)) {
+        return false;
     }
     struct payload *payload = payload_copy_of(leaderless_scratch_record(shards->ctx, &record));
     leaderless_log_own_write(replica, payload, time, NULL);

@@ -48,11 +48,9 @@ static void merge_entry(struct leaderless_replica *replica,
  * it. */
 static int store_entry(struct leaderless_replica *replica, struct leaderless_entry *entry)
 {
-    struct leaderless_record record;
-    int err = leaderless_record_decode(payload_bytes(entry->payload), &record);
-    Q_CHECK(err == Q_OK);
+    const struct leaderless_record record = leaderless_record_of(payload_bytes(entry->payload));
     struct stored_version before;
-    err = stored_read(&replica->machine, record.key, &before);
+    const int err = stored_read(&replica->machine, record.key, &before);
     if (err != Q_OK) {
         return err;
     }

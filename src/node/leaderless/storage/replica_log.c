@@ -35,6 +35,33 @@ struct bytes leaderless_scratch_record(struct node_context *ctx,
     return buf_bytes(&ctx->scratch);
 }
 
+struct bytes leaderless_deps_of(const struct leaderless_shards *shards,
+                                const struct token *token,
+                                uint8_t room[DEPS_SIZE_MAX])
+{
+    struct token kept = *token;
+    token_drop_stable(&kept, shards->stable.time);
+    return token_is_kept(&kept, shards->stable.time)
+               ? deps_encode(&kept, node_has_version(shards->ctx, CLUSTER_VERSION_8), room)
+               : bytes_of(NULL, 0);
+}
+
+bool leaderless_trim_deps(const struct leaderless_shards *shards,
+                          struct leaderless_record *record,
+                          uint8_t room[DEPS_SIZE_MAX])
+{
+    struct token token;
+    if (deps_are_stable(record->deps, shards->stable.time)) {
+        record->deps = bytes_of(NULL, 0);
+    } else if (deps_decode(record->deps, &token)) {
+        record->deps = leaderless_deps_of(shards, &token, room);
+    } else {
+        node_check_read(shards->ctx, Q_ECORRUPT);
+        return false;
+    }
+    return true;
+}
+
 /* ---- the STATE record ---- */
 
 static void write_vector(struct writer *w, const struct vector *vector)
@@ -258,8 +285,7 @@ bool leaderless_log_next_record(const struct leaderless_replica *replica,
             (entry->key_tag != 0 && entry->key_tag != tag)) {
             continue;
         }
-        const int err = leaderless_record_decode(payload_bytes(entry->payload), out_record);
-        Q_CHECK(err == Q_OK);
+        *out_record = leaderless_record_of(payload_bytes(entry->payload));
         entry->key_tag = key_tag_of(out_record->key);
         if (bytes_equal(out_record->key, key)) {
             return true;

@@ -29,13 +29,15 @@ static struct leaderless_record full(void)
 {
     struct leaderless_record record = {
         .version = {.dot = {77, 3}, .stamp = {70, 4}, .had_value = true, .expires = 99},
-        .has_deps = true,
         .key = bytes_of_text("key"),
         .value = bytes_of_text("value"),
     };
+    static uint8_t deps[DEPS_SIZE_MAX];
+    struct token token = {0};
     for (uint32_t i = 0; i < TOKEN_EXACT_MAX + TOKEN_OTHERS_MAX; i++) {
-        token_need(&record.deps, 5, (struct dot){100 + i, i});
+        token_need(&token, 5, (struct dot){100 + i, i});
     }
+    record.deps = deps_encode(&token, true, deps);
     return record;
 }
 
@@ -47,8 +49,7 @@ TEST(a_record_survives_its_bytes)
     EXPECT(decode(&sample, sample.size, &back) == Q_OK);
     EXPECT(dot_compare(back.version.dot, record.version.dot) == 0 && back.version.expires == 99);
     EXPECT(dot_compare(back.version.stamp, record.version.stamp) == 0 && back.version.had_value);
-    EXPECT(!back.version.is_tombstone && !back.is_head && back.has_deps);
-    EXPECT(back.deps.exact_count == TOKEN_EXACT_MAX && back.deps.others_count == TOKEN_OTHERS_MAX);
+    EXPECT(!back.version.is_tombstone && !back.is_head && bytes_equal(back.deps, record.deps));
     EXPECT(bytes_equal(back.key, record.key) && bytes_equal(back.value, record.value));
     EXPECT(leaderless_record_dot(bytes_of(sample.bytes, sample.size)).hlc == 77);
 }
@@ -69,10 +70,11 @@ TEST(a_deletion_and_a_head_have_no_value)
     const struct leaderless_record all = {
         .version = {.dot = {77, 3}, .is_tombstone = true, .expires = 5},
         .is_head = true,
-        .has_deps = true,
+        .deps = full().deps,
     };
     sample = encode(&all);
-    EXPECT(decode(&sample, sample.size, &back) == Q_OK && back.has_deps && back.is_head);
+    EXPECT(decode(&sample, sample.size, &back) == Q_OK && back.is_head);
+    EXPECT(bytes_equal(back.deps, all.deps));
 }
 
 TEST(a_record_that_was_cut_before_its_value_is_refused)
@@ -102,6 +104,18 @@ TEST(what_no_writer_writes_is_refused)
     bad = good;
     bad.bytes[13] = 0; /* Expires at 0. */
     EXPECT(decode(&bad, bad.size, &back) == Q_EPROTO);
+}
+
+TEST(a_record_with_malformed_dependencies_is_refused)
+{
+    const struct token token = {.seen = 9, .exact_count = 2, .exact = {{5, {8, 1}}, {5, {9, 1}}}};
+    for (int packs = 0; packs <= 1; packs++) {
+        uint8_t deps[DEPS_SIZE_MAX];
+        struct leaderless_record record = full();
+        record.deps = deps_encode(&token, packs == 1, deps);
+        const struct sample sample = encode(&record);
+        EXPECT(decode(&sample, sample.size, &record) == Q_EPROTO);
+    }
 }
 
 TEST(a_stamp_is_below_its_dot)
