@@ -139,8 +139,20 @@ Q_NOINLINE void token_merge(struct token *token, const struct token *other)
         other->map_version > token->map_version ? other->map_version : token->map_version;
     raise_to(&token->seen, other->seen);
     token_drop_stable(token, other->floor);
+    /* Each write merges tokens that mostly have the same entries. Both ascend, so one pass finds
+     * those. */
+    size_t at = 0;
     for (size_t i = 0; i < other->exact_count; i++) {
-        token_need(token, other->exact[i].shard, other->exact[i].dot);
+        const struct token_exact *entry = &other->exact[i];
+        while (at < token->exact_count && is_before(&token->exact[at], entry)) {
+            at++;
+        }
+        if (at < token->exact_count && !is_before(entry, &token->exact[at])) {
+            raise_to(&token->exact[at].dot.hlc, entry->dot.hlc);
+        } else {
+            token_need(token, entry->shard, entry->dot);
+            at = 0;
+        }
     }
     for (size_t i = 0; i < other->others_count; i++) {
         need_other(token, other->others[i]);

@@ -136,6 +136,29 @@ TEST(a_merged_token_has_the_larger_of_everything)
     EXPECT(token.map_version == 4 && token.floor == 20 && token_newest(&token) == 90);
 }
 
+TEST(merging_gives_the_same_token_as_adding_each_entry)
+{
+    struct prng prng;
+    prng_init(&prng, 1);
+    for (int run = 0; run < 2000; run++) {
+        struct token tokens[2] = {0};
+        for (uint64_t left = prng_below(&prng, 60); left > 0; left--) {
+            const struct dot dot = {prng_between(&prng, 1, 1000), (origin_id)prng_below(&prng, 3)};
+            token_need(&tokens[left % 2], (group_id)prng_below(&prng, 8), dot);
+        }
+        tokens[1].others_count = 0;
+        struct token added = tokens[0];
+        for (size_t i = 0; i < tokens[1].exact_count; i++) {
+            token_need(&added, tokens[1].exact[i].shard, tokens[1].exact[i].dot);
+        }
+        token_merge(&tokens[0], &tokens[1]);
+        char texts[2][TOKEN_TEXT_MAX];
+        added.seen = added.seen > tokens[1].seen ? added.seen : tokens[1].seen;
+        EXPECT(bytes_equal(bytes_of(texts[0], token_print(&tokens[0], KEY, texts[0])),
+                           bytes_of(texts[1], token_print(&added, KEY, texts[1]))));
+    }
+}
+
 TEST(what_does_not_fit_anywhere_raises_the_floor)
 {
     struct token token = {0};
