@@ -80,6 +80,7 @@ struct leaderless_shards {
     size_t page_keys_max;   /* See page_set_keys_max; 0 = not set. */
     uint64_t report_at_ms;
     uint64_t flushed_at_ms;
+    uint64_t flush_count; /* Flushes that log_trim.c has started. */
     uint64_t life_at_ms;
     /* The latest log position at which a replica's retirement was recorded, including replicas that
      * have been freed since. */
@@ -178,6 +179,11 @@ bool leaderless_trim_deps(const struct leaderless_shards *shards,
 /* holders.c */
 /* Whether the replica may serve, and is no guest of its shard. */
 bool leaderless_replica_coordinates(const struct leaderless_replica *replica);
+
+/* stream_push.c */
+/* Sends the streams that are due. */
+void leaderless_shards_push(struct leaderless_shards *shards);
+uint64_t leaderless_shards_push_deadline(const struct leaderless_shards *shards);
 
 /* outbox.c */
 extern const struct pieces_path LEADERLESS_PIECES_PATH;

@@ -38,6 +38,7 @@ struct filling;
 struct crdt_store;
 struct hints;
 struct write_round;
+struct unflushed;
 
 /* The stream of the log that holds the node's clock. */
 #define GROUP_CLOCK ((group_id)UINT32_MAX)
@@ -66,6 +67,8 @@ struct leaderless_replica {
     raft_index released;    /* The log on disk may forget up to here. */
     uint64_t release_at_ms; /* Earliest next release. */
     struct list link;       /* In shards->all. */
+    /* Owned. The entries before `first` that a restart still needs; NULL = none. */
+    struct unflushed *unflushed;
     /* Links the replica into shards->logging while it has entries that are not durable yet. */
     struct list log_link;
     struct list held; /* Peers' requests to confirm writes that have not arrived yet. */
@@ -252,12 +255,6 @@ void leaderless_note_quorum(struct leaderless_shards *shards,
 bool node_peer_is_spare(const struct leaderless_shards *shards, node_id id);
 /* Returns a bit for each of `holders` that is live and not spare. */
 uint32_t leaderless_fastest(const struct leaderless_shards *shards, const struct holders *holders);
-
-/* ---- stream_push.c ---- */
-
-/* Sends the streams that are due. */
-void leaderless_shards_push(struct leaderless_shards *shards);
-uint64_t leaderless_shards_push_deadline(const struct leaderless_shards *shards);
 
 /* ---- replica_answers.c ---- */
 

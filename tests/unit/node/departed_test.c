@@ -64,7 +64,7 @@ TEST(a_log_may_tell_of_more_origins_than_there_is_room_for)
             wait_until_forgotten();
         }
     }
-    REQUIRE(copy_now()->first == 1); /* All is in the log still. */
+    REQUIRE(copy_now()->released == 0); /* All is in the log on disk still. */
     world_crash(&world, 1, 0);
     root_start(&world, 1);
     root_run_for(&world, 2000);
@@ -89,7 +89,7 @@ TEST(a_log_may_hold_state_transfers_of_more_origins_than_there_is_room_for)
             root_step(&world);
         }
     }
-    REQUIRE(copy_now()->first == 1 && copy_now()->core.applied.floor < to.entries[0].hlc);
+    REQUIRE(copy_now()->released == 0 && copy_now()->core.applied.floor < to.entries[0].hlc);
     const group_id group = loose_shard();
     world_crash(&world, 1, 0);
     root_start(&world, 1);

@@ -12,6 +12,7 @@
 #include "node/context/context.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/storage/crdt_store.h"
+#include "node/leaderless/storage/replica_log.h"
 #include "node/leaderless/time/clock_driver.h"
 #include "node/links/peers.h"
 
@@ -278,7 +279,7 @@ static bool is_in_log(const struct stranded_list *list, hlc_time covered)
     while (reader_left(&r) > 0 && list->unlisted <= covered) {
         const struct stranded_item item = stranded_item_read(&r);
         if (item.time > covered) {
-            return item.index >= list->replica->first;
+            return item.index > replica_log_releasable(list->replica);
         }
     }
     return list->unlisted <= covered;

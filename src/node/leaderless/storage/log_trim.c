@@ -1,5 +1,6 @@
-/* Drops entries from a leaderless replica's log once the engine has flushed their effects, and
- * either no peer needs them or the log exceeds its memory limit. */
+/* Drops entries from a leaderless replica's log. An applied entry leaves memory as soon as no peer
+ * needs it, or once it is flushed and the log exceeds its memory limit. It leaves the log on disk
+ * only after the engine has flushed its effects. */
 #include "base/err.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
@@ -16,6 +17,9 @@
 /* A log may grow to this multiple of its usual size to keep writes for a state transfer that it
  * serves. */
 #define TRANSFER_KEEPS 3
+/* Unflushed entries that have left memory may reach this multiple of the log's usual size. That
+ * bounds what a restart replays. */
+#define UNFLUSHED_KEEPS 2
 
 /* Whether no stream refers to the entry any more. */
 static bool is_free(struct leaderless_replica *replica, const struct leaderless_entry *entry)
@@ -78,6 +82,7 @@ static void flush(struct leaderless_shards *shards)
     }
     shards->flushed_at_ms = shards->ctx->now_ms;
     const int err = shards->ctx->engine->ops->flush(shards->ctx->engine, false);
+    shards->flush_count += err == Q_OK;
     if (err != Q_OK && err != Q_EBUSY) {
         node_fail_storage(shards->ctx, err, "flushing db/ failed");
     }
@@ -94,18 +99,55 @@ static bool is_kept_for_transfer(struct leaderless_replica *replica,
            page_readers_need_write(replica, entry->dot);
 }
 
+/* Whether a flush has begun since the first of the unflushed entries left memory. */
+static bool is_being_flushed(const struct leaderless_replica *replica)
+{
+    return replica->unflushed != NULL &&
+           replica->unflushed->flush_count != replica->shards->flush_count;
+}
+
+/* Drops the applied entries that are in no stream, without waiting for a flush. It pauses during
+ * one, so that the flush covers all that have left, and the log on disk can catch up. */
+static void drop_delivered(struct leaderless_replica *replica)
+{
+    const uint64_t most =
+        UNFLUSHED_KEEPS * replica_log_keep_share(replica, log_memory_keep(replica->ctx));
+    while (replica->first <= replica->machine.meta.applied_index &&
+           replica->first != replica->delayed.first && !is_being_flushed(replica)) {
+        const struct leaderless_entry *entry = leaderless_entry_at(replica, replica->first);
+        if (!is_free(replica, entry)) {
+            return;
+        }
+        if (replica->unflushed == NULL) {
+            replica->unflushed = heap_alloc_raw(sizeof *replica->unflushed);
+            *replica->unflushed = (struct unflushed){.released = replica->first - 1,
+                                                     .gone = replica->gone,
+                                                     .flush_count = replica->shards->flush_count};
+        } else if (replica->unflushed->bytes >= most) {
+            flush(replica->shards);
+            return;
+        }
+        replica->unflushed->bytes += entry->payload->size + REPLICA_LOG_ENTRY_OVERHEAD;
+        drop_first(replica);
+    }
+}
+
 /* Drops entries from the front: those in no stream, and all up to `wanted` or beyond `keep` bytes.
  * Keeps those whose effects the engine has not flushed. */
 static void drop_entries(struct leaderless_replica *replica, uint64_t keep, raft_index wanted)
 {
     uint64_t persisted = 0;
-    if (replica->first > replica->last) {
+    if (replica_log_releasable(replica) == replica->last) {
         return;
     }
     const int err = machine_persisted(&replica->machine, &persisted);
     if (err != Q_OK) {
         node_fail_storage(replica->ctx, err, "making db/ persistent failed");
         return;
+    }
+    if (replica->first - 1 <= persisted) {
+        heap_free(replica->unflushed);
+        replica->unflushed = NULL;
     }
     while (replica->first <= replica->last && replica->first <= persisted) {
         const struct leaderless_entry *entry = leaderless_entry_at(replica, replica->first);
@@ -118,7 +160,8 @@ static void drop_entries(struct leaderless_replica *replica, uint64_t keep, raft
         }
         replica_log_force_drop(replica);
     }
-    if (replica->first <= replica->last && (replica->bytes > keep || replica->first <= wanted)) {
+    const raft_index releasable = replica_log_releasable(replica);
+    if (releasable < replica->last && (replica->bytes > keep || releasable < wanted)) {
         flush(replica->shards);
     }
 }
@@ -127,9 +170,11 @@ void leaderless_log_trim(struct leaderless_replica *replica, uint64_t keep_bytes
 {
     const struct leaderless_shards *shards = replica->shards;
     leaderless_trim(&replica->core, shards->stable.time, SIZE_MAX);
+    drop_delivered(replica);
     drop_entries(replica, replica_log_keep_share(replica, keep_bytes), 0);
     shrink_rings(replica);
-    if (replica->released < replica->first - 1 && shards->ctx->now_ms >= replica->release_at_ms) {
+    if (replica->released < replica_log_releasable(replica) &&
+        shards->ctx->now_ms >= replica->release_at_ms) {
         leaderless_save_state(replica);
     }
 }
@@ -146,7 +191,7 @@ void leaderless_shards_trim(struct leaderless_shards *shards, uint64_t keep_byte
 void leaderless_log_release(struct leaderless_replica *replica, raft_index index)
 {
     drop_entries(replica, UINT64_MAX, index);
-    if (replica->released < replica->first - 1) {
+    if (replica->released < replica_log_releasable(replica)) {
         leaderless_save_state(replica);
     }
 }

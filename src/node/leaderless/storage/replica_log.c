@@ -104,8 +104,8 @@ struct leaderless_state leaderless_state_of(const struct leaderless_replica *rep
 {
     const struct transfer_resume *resume = &replica->resume;
     return (struct leaderless_state){
-        .released = replica->first - 1,
-        .gone = replica->gone,
+        .released = replica_log_releasable(replica),
+        .gone = replica->unflushed != NULL ? replica->unflushed->gone : replica->gone,
         .is_new = !leaderless_has_state(replica),
         .is_retired = replica_life_is_retired(&replica->life),
         .needs_resync = replica->life.needs_resync,
@@ -250,6 +250,7 @@ void leaderless_log_free_entries(struct leaderless_replica *replica)
         payload_unref(payload);
     }
     heap_free(replica->entries);
+    heap_free(replica->unflushed);
 }
 
 /* ---- queries ---- */

@@ -11,6 +11,21 @@
 /* Bytes that each entry adds to `replica->bytes`, besides its payload. */
 #define REPLICA_LOG_ENTRY_OVERHEAD 64
 
+/* Entries that have left memory before the engine flushed their effects. The log on disk keeps
+ * them, and a restart replays them. */
+struct unflushed {
+    raft_index released;  /* The last entry before them. */
+    struct vector gone;   /* The replica's `gone` at that entry. */
+    uint64_t bytes;       /* Their size, counted as in `replica->bytes`. */
+    uint64_t flush_count; /* shards->flush_count when the first of them left. */
+};
+
+/* Returns the index up to which the log on disk may be released. */
+static inline raft_index replica_log_releasable(const struct leaderless_replica *replica)
+{
+    return replica->unflushed != NULL ? replica->unflushed->released : replica->first - 1;
+}
+
 /* Moves the entries to a new ring. `capacity` is a power of two. */
 void replica_log_resize(struct leaderless_replica *replica, size_t capacity);
 /* Returns the version vector of a LEADERLESS_ENTRY_JUMP, which has the format of a STATE record. */

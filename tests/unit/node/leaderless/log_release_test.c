@@ -1,8 +1,12 @@
-/* An idle leaderless replica must not keep the node's log from being cut. */
+/* When the entries of a leaderless replica leave memory and the disk. An idle replica must not keep
+ * the node's log from being cut. */
 #include "base/err.h"
+#include "base/min_max.h"
 #include "harness/loose_world.h"
 #include "harness/node_inside.h"
 #include "node/leaderless/shards.h"
+
+#include <stdio.h>
 
 static struct leaderless_replica *the_replica(void)
 {
@@ -63,5 +67,73 @@ TEST(entries_are_released_although_the_state_was_saved_for_another_reason)
     leaderless_save_state(the_replica());
     leaderless_log_release(the_replica(), the_replica()->last);
     EXPECT(the_replica()->first > the_replica()->last && !holds_a_segment());
+    loose_close();
+}
+
+static void open_with_unflushed_write(void)
+{
+    loose_open(3, 3, 1);
+    loose_set(1, LEVEL_ALL, "old", "flushed");
+    root_run_for(&world, 1500);
+    flush_engine();
+    leaderless_log_release(the_replica(), the_replica()->last);
+    loose_set(1, LEVEL_ALL, "k", "v");
+    root_run_for(&world, 1500);
+}
+
+TEST(a_stable_write_leaves_memory_before_it_is_flushed_and_survives_a_crash)
+{
+    open_with_unflushed_write();
+    uint64_t persisted = 0;
+    REQUIRE(machine_persisted(&the_replica()->machine, &persisted) == Q_OK);
+    EXPECT(persisted < the_replica()->last && the_replica()->bytes == 0);
+    leaderless_save_state(the_replica());
+    root_run_for(&world, 100);
+    world_crash(&world, 1, 0);
+    root_start(&world, 1);
+    root_run_for(&world, 3000);
+    EXPECT(loose_holds(1, LEVEL_ONE, "k", "v"));
+    loose_close();
+}
+
+TEST(a_write_that_has_left_memory_is_flushed_when_its_segment_is_wanted)
+{
+    open_with_unflushed_write();
+    EXPECT(holds_a_segment());
+    for (int i = 0; i < 2; i++) {
+        leaderless_log_release(the_replica(), the_replica()->last);
+        root_run_for(&world, 100);
+    }
+    EXPECT(!holds_a_segment());
+    loose_close();
+}
+
+TEST(a_write_stays_in_memory_while_a_replica_lacks_it)
+{
+    open_with_unflushed_write();
+    loose_cut_off(3, true);
+    loose_set(1, LEVEL_QUORUM, "k", "new");
+    root_run_for(&world, 1500);
+    EXPECT(the_replica()->first == the_replica()->last);
+    loose_close();
+}
+
+TEST(steady_writes_leave_a_bounded_log_on_disk)
+{
+    loose_open(3, 3, 1);
+    loose_node(1)->ctx->options.log_keep_bytes = 4000;
+    uint64_t most_bytes = 0;
+    uint64_t most_entries = 0;
+    for (int i = 0; i < 600; i++) {
+        char key[16];
+        (void)snprintf(key, sizeof key, "k%d", i);
+        loose_set(1, LEVEL_ONE, key, "value");
+        root_run_for(&world, 30);
+        const struct leaderless_replica *replica = the_replica();
+        most_bytes = max_u64(most_bytes, replica->bytes);
+        most_entries = max_u64(most_entries, replica->last - replica->released);
+    }
+    EXPECT(most_bytes < 2000);
+    EXPECT(most_entries > 60 && most_entries < 200);
     loose_close();
 }
