@@ -183,6 +183,7 @@ void leaderless_shards_follow_map(struct leaderless_shards *shards)
         note_departures(replica, &holders);
         leaderless_set_peers(&replica->core, &holders, shards->ctx->self);
         predecessor_follow_map(replica);
+        scrub_follow_map(replica);
         shards->has_departed = shards->has_departed || life_driver_has_departed(replica);
         shards->is_moving = shards->is_moving || is_moving(replica);
         if (cluster_shard_is_moving(cluster_map_shard(shards->ctx->view.map, replica->group))) {

@@ -10,6 +10,7 @@
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
+#include "db/machine/versions.h"
 #include "node/background/bulk_scan.h"
 #include "node/context/context.h"
 #include "node/leaderless/private.h"
@@ -26,8 +27,6 @@
 #define GIVE_UP_MS 1000
 /* The longest that an answer waits for the pacer. */
 #define ANSWER_WAIT_MS 200
-/* Maximum retries of a slice that changes while it is being compared. */
-#define TRIES_MAX 3
 /* The wait after a round with undecided keys doubles each time, at most this many times. */
 #define REPEATS_MAX 10
 
@@ -36,13 +35,10 @@ struct scrub {
     struct leaderless_replica *replica;
     struct bulk_scan *scan;   /* Owned. It is idle while the step waits for answers. */
     struct scrub_slice slice; /* The local slice as read for the request. */
-    bool is_rereading;
-    bool has_changed; /* The local slice changed between the request and the second read. */
     uint64_t map_version;
     uint32_t number; /* Number of the current request. */
     uint64_t asked_at_ms;
     uint64_t bytes_left;
-    uint32_t tries;
     bool is_second;      /* Second comparison of the slice: differences that persist count. */
     struct buf findings; /* Owned. scrub_replies_hash of each difference found the first time. */
     size_t count;
@@ -79,6 +75,26 @@ void scrub_schedule(struct leaderless_replica *replica)
         replica->checks.repeats = 0;
         wait_until(replica, due_ms);
     }
+}
+
+void scrub_note_write(struct leaderless_replica *replica)
+{
+    /* A replica that reports differing keys must also find out when they have been overwritten. */
+    if (replica->checks.leads || replica->checks.differing > 0) {
+        scrub_schedule(replica);
+    }
+}
+
+void scrub_follow_map(struct leaderless_replica *replica)
+{
+    const struct cluster_shard *shard = cluster_map_shard(replica->ctx->view.map, replica->group);
+    const bool leads =
+        shard != NULL && shard->replicas.count > 0 &&
+        shard->replicas.nodes[replica->group % shard->replicas.count] == replica->ctx->self;
+    if (leads && !replica->checks.leads && replica->last > 0) {
+        scrub_schedule(replica); /* The last leader may have left its round unfinished. */
+    }
+    replica->checks.leads = leads;
 }
 
 /* Whether all replicas have a complete state, and none joins or leaves. */
@@ -153,7 +169,7 @@ static void end_round(struct scrub *step)
         wait_until(replica, shards->ctx->now_ms + ((uint64_t)shards->ctx->options.checksum_every_ms
                                                    << checks->repeats));
     } else if (replica->machine.meta.applied_index > checks->begun) {
-        scrub_schedule(replica);
+        scrub_note_write(replica);
     }
     free_step(shards);
 }
@@ -183,7 +199,6 @@ static void request_slice(struct scrub *step, uint64_t place, uint64_t end)
     step->slice.place = place;
     step->slice.end = end;
     step->slice.now = step->replica->shards->clock.stamps.hlc.last;
-    step->is_rereading = false;
     bulk_scan_request(step->scan, BULK_SCAN_PATIENT);
 }
 
@@ -210,7 +225,6 @@ static void advance_scrub(struct scrub *step, uint64_t next)
         size += buf_size(&step->opinions[i].records);
     }
     step->bytes_left -= size < step->bytes_left ? size : step->bytes_left;
-    step->tries = 0;
     step->is_second = false;
     buf_clear(&step->findings);
     replica->checks.place = next;
@@ -232,14 +246,33 @@ static struct payload *make_deletion(struct node_context *ctx, const struct lead
     return payload_copy_of(leaderless_scratch_record(ctx, &deletion));
 }
 
+/* Whether the key has been written since the local slice was read, or is being written. */
+static bool has_changed(struct leaderless_replica *replica,
+                        struct bytes key,
+                        const struct scrub_reply *own)
+{
+    struct stored_version stored;
+    const int err = stored_read(&replica->machine, key, &stored);
+    if (err != Q_OK) {
+        node_check_read(replica->ctx, err);
+        return true;
+    }
+    const struct leaderless_record *now = &stored.record;
+    const bool is_same = own->is_at ? dot_compare(now->version.dot, own->record.version.dot) == 0 &&
+                                          bytes_equal(now->value, own->record.value)
+                                    : !version_exists(&now->version);
+    stored_release(&replica->machine, &stored);
+    return !is_same || leaderless_replica_is_writing(replica, key);
+}
+
 /* Overwrites the local version with the majority's unconditionally, because normal replication
- * ignores writes that the version vector covers. Returns false if the key is being written. */
+ * ignores writes that the version vector covers. Returns false if the key has changed. */
 static bool repair_key(struct leaderless_replica *replica,
                        const struct scrub_reply *own,
                        const struct scrub_reply *right)
 {
     struct leaderless_shards *shards = replica->shards;
-    if (leaderless_replica_is_writing(replica, own->is_at ? own->record.key : right->record.key)) {
+    if (has_changed(replica, own->is_at ? own->record.key : right->record.key, own)) {
         return false;
     }
     struct payload *payload = right->hash == 0 ? make_deletion(replica->ctx, &own->record)
@@ -260,15 +293,16 @@ static void resolve_difference(struct scrub *step, struct outcome *outcome)
     struct leaderless_replica *replica = step->replica;
     const size_t right = scrub_replies_majority(step->opinions, step->count);
     const struct scrub_reply *own = &step->opinions[0];
-    if (right == step->count) {
-        outcome->split++;
-        return;
-    }
+    const bool is_split = right == step->count;
+    outcome->split += is_split;
+    /* Every replica is to report a split. Only the leader passes one on, or they would tell each
+     * other for ever. */
     for (size_t i = 1; i < step->count; i++) {
         struct scrub_reply *opinion = &step->opinions[i];
-        opinion->is_wrong = opinion->is_wrong || opinion->hash != step->opinions[right].hash;
+        opinion->is_wrong |=
+            is_split ? replica->checks.leads : opinion->hash != step->opinions[right].hash;
     }
-    if (own->hash == step->opinions[right].hash) {
+    if (is_split || own->hash == step->opinions[right].hash) {
         return;
     }
     if (repair_key(replica, own, &step->opinions[right])) {
@@ -319,6 +353,8 @@ static bool compare_keys(struct scrub *step, uint64_t end)
 {
     struct outcome outcome = {0};
     bool has_news = false;
+    buf_clear(&step->opinions[0].records);
+    buf_append(&step->opinions[0].records, buf_bytes(&step->slice.page.records));
     scrub_replies_begin(step->opinions, step->count);
     while (scrub_replies_next(step->opinions, step->count, end)) {
         const enum scrub_verdict verdict =
@@ -332,8 +368,8 @@ static bool compare_keys(struct scrub *step, uint64_t end)
         } else if (verdict == OPINIONS_DIFFER && !step->is_second) {
             buf_append(&step->findings, bytes_of(&finding, sizeof finding));
             has_news = true;
-        } else {
-            step->replica->checks.is_open = true;
+        } else if (verdict == OPINIONS_DIFFER || step->replica->checks.leads) {
+            step->replica->checks.is_open = true; /* Writes under way are left to the leader. */
         }
     }
     report_outcome(step, &outcome);
@@ -351,24 +387,6 @@ static uint64_t common_end(const struct scrub *step)
     return end;
 }
 
-/* Called when the local slice has been read again, after a peer answered with a different hash. */
-static void compare_slice(struct scrub *step)
-{
-    const uint64_t end = common_end(step);
-    if (step->has_changed && step->tries++ < TRIES_MAX) {
-        request_slice(step, step->slice.place, 0);
-        return;
-    }
-    if (step->has_changed) {
-        step->replica->checks.is_open = true;
-    } else if (compare_keys(step, end)) {
-        step->is_second = true;
-        request_slice(step, step->slice.place, end);
-        return;
-    }
-    advance_scrub(step, end);
-}
-
 static bool note_own_vector(void *owner)
 {
     struct scrub *step = owner;
@@ -379,16 +397,7 @@ static bool note_own_vector(void *owner)
 static int read_own(void *owner, struct engine *view)
 {
     struct scrub *step = owner;
-    if (!step->is_rereading) {
-        return slice_read(view, &step->slice, SLICE_KEYS, SLICE_BYTES);
-    }
-    struct scrub_slice now = step->slice;
-    now.end = step->slice.next;
-    now.page.records = step->opinions[0].records;
-    const int err = slice_read(view, &now, ANSWER_KEYS, ANSWER_BYTES);
-    step->opinions[0].records = now.page.records;
-    step->has_changed = now.hash != step->slice.hash;
-    return err;
+    return slice_read(view, &step->slice, SLICE_KEYS, SLICE_BYTES);
 }
 
 static void on_own_read(void *owner, int err)
@@ -397,8 +406,6 @@ static void on_own_read(void *owner, int err)
     if (err != Q_OK || step->map_version != step->replica->ctx->view.map->version ||
         !may_compare(step->replica)) {
         end_step(step);
-    } else if (step->is_rereading) {
-        compare_slice(step);
     } else {
         send_questions(step);
     }
@@ -407,21 +414,16 @@ static void on_own_read(void *owner, int err)
 /* Called when all peers have answered. */
 static void conclude_slice(struct scrub *step)
 {
-    struct node_context *ctx = step->replica->ctx;
+    bool are_same = true;
     for (size_t i = 1; i < step->count; i++) {
-        step->is_rereading |= !step->opinions[i].is_same;
+        are_same = are_same && step->opinions[i].is_same;
     }
-    if (!step->is_rereading) {
-        advance_scrub(step, common_end(step));
-    } else if (!step->is_second) {
-        bulk_scan_request(step->scan, 0); /* No wait: a change gets likelier with time. */
+    const uint64_t end = common_end(step);
+    if (!are_same && compare_keys(step, end)) {
+        step->is_second = true;
+        request_slice(step, step->slice.place, end);
     } else {
-        /* Read synchronously: a repair may follow, and no write must come in between. The rows were
-         * read recently, so this is cheap. */
-        (void)note_own_vector(step);
-        const int err = read_own(step, ctx->engine);
-        node_check_read(ctx, err);
-        on_own_read(step, err);
+        advance_scrub(step, end);
     }
 }
 
@@ -494,6 +496,7 @@ static void send_answer(void *owner, int err)
     if (out != NULL) {
         buf_append(out, buf_bytes(&slice->page.records));
     }
+    replica->shards->scrubs.rounds += out != NULL && slice->next == 0;
     drop_answers(replica, answer->to);
 }
 
@@ -507,6 +510,23 @@ void scrub_note_stale_index(struct leaderless_replica *replica, size_t count)
     scrub_schedule(replica);
 }
 
+/* A peer has found that this replica differs in the slice at `place`. The replica goes there at
+ * once, unless it is in a round or has one to repeat. A whole round follows in either case. */
+static void suspect_slice(struct leaderless_replica *replica, uint64_t place)
+{
+    struct leaderless_checks *checks = &replica->checks;
+    const struct scrub *step = replica->shards->scrubs.step;
+    const bool is_busy =
+        checks->is_open || checks->place != 0 || (step != NULL && step->replica == replica);
+    checks->is_open = true;
+    scrub_schedule(replica);
+    if (checks->is_waiting && !is_busy) {
+        checks->place = place;
+        checks->splits = 0;
+        wait_until(replica, replica->ctx->now_ms);
+    }
+}
+
 void scrub_asked(struct leaderless_replica *replica,
                  node_id from,
                  const struct leaderless_message *question)
@@ -516,9 +536,8 @@ void scrub_asked(struct leaderless_replica *replica,
     if (!may_compare(replica) || question->map_version != shards->ctx->view.map->version) {
         return;
     }
-    if (question->asks) { /* A peer says that this replica differs from the majority. */
-        replica->checks.is_open = true;
-        scrub_schedule(replica);
+    if (question->asks) {
+        suspect_slice(replica, question->place);
         return;
     }
     drop_answers(replica, from);

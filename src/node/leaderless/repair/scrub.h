@@ -4,12 +4,14 @@
  * Version vectors cannot reveal a flipped bit or a bug. But replicas also differ whenever a write
  * is in flight, or a tombstone is purged at different times, so unequal hashes alone prove nothing.
  *
- * Each replica hashes its keys a slice at a time. A peer with a different hash answers with its
+ * A replica hashes its keys a slice at a time. A peer with a different hash answers with its
  * versions. A key counts as damaged only if every replica's version vector covers all those
  * versions, and it differs twice in a row. The replica then adopts the majority's version. It never
  * changes a peer, so damage cannot spread; it only tells a peer in the minority to check itself.
  *
- * A round is one pass over all keys. It is made in steps of a few slices each.
+ * A round is one pass over all keys. It is made in steps of a few slices each. A round compares all
+ * replicas, so after writes only one of them, which *leads*, makes it. Each replica's slice is a
+ * snapshot with its version vector, so a slice can be compared while it is being written.
  *
  *   scrub.c          the schedule and the messages
  *   scrub_slice.c    reads and hashes one replica's slice
@@ -33,6 +35,7 @@ struct scrub;
 /* The scrubbing state of one replica. */
 struct leaderless_checks {
     bool is_waiting;    /* A step is scheduled. */
+    bool leads;         /* This replica makes the rounds that follow writes. */
     uint64_t due_ms;    /* When that step is due. */
     uint64_t place;     /* Position in key order where the next step begins; 0 = a new round. */
     uint64_t begun;     /* The applied index when the last round began. */
@@ -48,12 +51,16 @@ struct scrubs {
     struct scrub_answer *answers; /* Owned list of pending answers to peers' requests. */
     uint64_t look_at_ms;          /* When a replica may be due; UINT64_MAX = none waits. */
     uint32_t number;              /* Number of the last request. */
-    uint64_t rounds;              /* Rounds completed since startup. */
+    uint64_t rounds;              /* Rounds made or answered to their end since startup. */
     uint64_t repairs;             /* Keys repaired on this node. */
 };
 
-/* Schedules a round after the replica's state has changed, if scrubbing is enabled. */
+/* Schedules a round of this replica, if scrubbing is enabled. */
 void scrub_schedule(struct leaderless_replica *replica);
+/* Called after the replica has applied writes. */
+void scrub_note_write(struct leaderless_replica *replica);
+/* Decides whether the replica leads. */
+void scrub_follow_map(struct leaderless_replica *replica);
 /* Reports that `count` rows of the expiry index did not match their keys and were removed.
  * Schedules a whole round, because the keys may be damaged. */
 void scrub_note_stale_index(struct leaderless_replica *replica, size_t count);

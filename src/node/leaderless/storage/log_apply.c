@@ -154,6 +154,7 @@ static void raise_vector(struct leaderless_replica *replica, const struct leader
         leaderless_applied(&replica->core, entry->dot);
     } else if (entry->kind == LEADERLESS_ENTRY_JUMP) {
         Q_MARK(LEADERLESS_JUMPED);
+        scrub_schedule(replica);
         const struct vector to = replica_log_decode_jump(entry);
         leaderless_jump(&replica->core, &to);
         life_driver_notify(replica, (struct life_event){.kind = LIFE_VECTOR_ADOPTED});
@@ -297,7 +298,7 @@ static void apply_up_to(struct leaderless_replica *replica, raft_index limit)
         }
         apply_timer_end(&ctx->apply_timer, began_us);
         acknowledge_entries(replica, first, last);
-        scrub_schedule(replica);
+        scrub_note_write(replica);
     }
 }
 

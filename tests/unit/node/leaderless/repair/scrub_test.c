@@ -5,6 +5,7 @@
 #include "harness/node_inside.h"
 #include "harness/root_world.h"
 #include "harness/test.h"
+#include "node/background/bulk_scan.h"
 #include "node/leaderless/inspect/replica_status.h"
 
 #include <stdio.h>
@@ -154,15 +155,73 @@ TEST(a_value_that_has_changed_is_set_right)
     close_world();
 }
 
-TEST(keys_that_a_replica_has_lost_come_back)
+static void fill(void)
 {
-    open_world(3);
     char key[16];
     for (int i = 0; i < KEYS; i++) {
         (void)snprintf(key, sizeof key, "k%d", i);
         set(1, key, key);
     }
     root_run_for(&world, 1000);
+}
+
+TEST(after_a_write_each_replica_reads_each_slice_once)
+{
+    open_world(3);
+    fill();
+    uint64_t before[3];
+    for (node_id at = 1; at <= 3; at++) {
+        before[at - 1] = bulk_scans_totals(node_at(at)->ctx).slices;
+    }
+    compare();
+    for (node_id at = 1; at <= 3; at++) {
+        EXPECT(bulk_scans_totals(node_at(at)->ctx).slices - before[at - 1] == KEYS / 256 + 1);
+    }
+    close_world();
+}
+
+TEST(a_slice_is_repaired_while_its_other_keys_are_being_written)
+{
+    for (node_id damaged = 1; damaged <= 3; damaged++) {
+        open_world(3);
+        set(1, "k", "right");
+        root_run_for(&world, 1000);
+        flip_bit(damaged, "k");
+        world.delay_max_ms = 40;
+        for (int i = 0; i < 1500 && summary_of(damaged).repairs == 0; i++) {
+            set(damaged, "busy", "x");
+        }
+        EXPECT(summary_of(damaged).repairs == 1);
+        root_run_for(&world, 100);
+        EXPECT(holds(damaged, "k", "right"));
+        close_world();
+    }
+}
+
+/* The write comes at each moment of the comparisons in turn. */
+TEST(a_repair_does_not_undo_a_write)
+{
+    open_world(3);
+    const node_id leader = replica(shard() % 3);
+    world.delay_max_ms = 10;
+    for (uint64_t wait_ms = EVERY_MS; wait_ms < EVERY_MS + 40; wait_ms += 2) {
+        set(leader, "k", "old");
+        root_run_for(&world, 600);
+        flip_bit(leader, "k");
+        set(leader, "other", "x");
+        root_run_for(&world, wait_ms);
+        set(leader, "k", "new");
+        root_run_for(&world, 40);
+        EXPECT(holds(leader, "k", "new"));
+    }
+    close_world();
+}
+
+TEST(keys_that_a_replica_has_lost_come_back)
+{
+    open_world(3);
+    fill();
+    char key[16];
     for (int i = 0; i < KEYS; i++) {
         (void)snprintf(key, sizeof key, "k%d", i);
         write_row(3, key, ENGINE_DELETE, (struct bytes){0});
@@ -211,6 +270,10 @@ TEST(of_two_replicas_that_differ_both_stay_as_they_are)
         EXPECT(summary_of(replica(i)).differing == 2 && summary_of(replica(i)).repairs == 0);
     }
     EXPECT(holds(replica(0), "k", "right") && holds(replica(0), "lost", "x"));
+    set(replica(0), "k", "again");
+    set(replica(0), "lost", "again");
+    root_run_for(&world, 3000);
+    EXPECT(summary_of(replica(0)).differing == 0 && summary_of(replica(1)).differing == 0);
     close_world();
 }
 
