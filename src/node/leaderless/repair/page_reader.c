@@ -273,7 +273,8 @@ void page_reader_begin(struct page_reader *reader, size_t keys_max)
     struct scan_position *position = &reader->position;
     Q_CHECK(keys_max > 0 || position->place != 0); /* A page that ends at 0 is the last. */
     reader->message.map_version = reader->replica->ctx->view.map->version;
-    reader->stored = (struct stored_slice){.group = reader->replica->group};
+    reader->stored = (struct stored_slice){.group = reader->replica->group,
+                                           .page.stable = reader->replica->shards->stable.time};
     (void)vector_merge(&position->upto,
                        &reader->known); /* If the vector is full it covers less, which is safe. */
     if (position->place == 0) {

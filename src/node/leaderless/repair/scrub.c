@@ -553,7 +553,8 @@ void scrub_asked(struct leaderless_replica *replica,
                                     .slice = {.group = replica->group,
                                               .place = question->place,
                                               .end = question->next,
-                                              .now = question->low}};
+                                              .now = question->low,
+                                              .page.stable = shards->stable.time}};
     shards->scrubs.answers = answer;
     bulk_scan_request(answer->scan, ANSWER_WAIT_MS);
 }

@@ -20,7 +20,11 @@ bool state_page_add(void *context, const struct leaderless_record *record)
     struct writer w = writer_of(buf_reserve(&page->records, most), most);
     uint8_t *start = w.at;
     write_u32(&w, 0);
-    leaderless_record_encode(record, &w);
+    struct leaderless_record sent = *record;
+    if (deps_are_stable(sent.deps, page->stable)) {
+        sent.deps = bytes_of(NULL, 0);
+    }
+    leaderless_record_encode(&sent, &w);
     Q_CHECK(!w.failed);
     struct writer size = writer_of(start, 4);
     write_u32(&size, (uint32_t)(writer_size(&w) - 4));

@@ -16,6 +16,7 @@ struct state_page {
     const struct leaderless_shards *shards;
     keyspace_id keyspace; /* Accept only keys of `group` in this keyspace; KEYSPACE_NONE = all. */
     group_id group;
+    hlc_time stable;    /* state_page_add leaves out dependencies that are stable at this time. */
     struct buf records; /* Owned. */
     size_t count;
 };

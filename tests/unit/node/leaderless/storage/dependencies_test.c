@@ -3,7 +3,8 @@
 #include "db/machine/versions.h"
 #include "harness/loose_world.h"
 #include "harness/node_inside.h"
-#include "node/leaderless/shards.h"
+#include "node/leaderless/private.h"
+#include "node/leaderless/repair/state_page.h"
 
 static uint16_t program;
 
@@ -60,6 +61,31 @@ TEST(dependencies_are_packed_only_from_version_8_and_a_reader_gets_either_form)
         }
         loose_close();
     }
+}
+
+/* Returns the size of the dependencies with which a page of node 1 carries "k". */
+static size_t size_in_page(void)
+{
+    struct stored_version stored;
+    struct state_page page = {.stable = loose_node(1)->leaderless->stable.time};
+    REQUIRE(stored_read(machine_at(1), bytes_of_text("k"), &stored) == Q_OK);
+    (void)state_page_add(&page, &stored.record);
+    stored_release(machine_at(1), &stored);
+    struct reader r = reader_of(buf_bytes(&page.records));
+    const size_t size = leaderless_record_of(read_sized(&r)).deps.size;
+    buf_deinit(&page.records);
+    return size;
+}
+
+TEST(a_page_carries_dependencies_until_they_are_stable)
+{
+    (void)open_with_dependent_write(CLUSTER_VERSION_MAX);
+    root_run_for(&world, 500);
+    EXPECT(size_in_page() > 0);
+    loose_cut_off(3, false);
+    root_run_for(&world, 5000);
+    EXPECT(size_in_page() == 0 && form_at(1) == 2);
+    loose_close();
 }
 
 static bool visit_nothing(void *context, const struct leaderless_record *record)
