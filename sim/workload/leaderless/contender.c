@@ -16,6 +16,8 @@
 /* Leaves room for the closing bursts among the values that `overwrites` can hold. */
 #define REQUESTS_MAX     (OVERWRITES_VALUES_MAX - CONTENDERS_MAX * CLOSING_REQUESTS - 1)
 #define SEARCH_STEPS_MAX 500000
+/* How far a writer's node may stamp ahead of the others. */
+#define SKEW_MS 100
 
 /* Delay of the closing burst: a slow sync that began during the faults lasts up to 8 s. */
 #define SETTLE_US (10 * SECOND)
@@ -240,6 +242,18 @@ static void record_request(struct actor *actor, const char *value)
     }
 }
 
+/* Makes the node stamp ahead of the others, as it does after a token from a faster clock. Nodes
+ * keep their clocks so close that writes are otherwise ordered by time alone, whatever their
+ * queries find. */
+static void skew_stamps(const struct actor *actor)
+{
+    const struct node *node = actor->world->hosts[actor->connection.host].node;
+    if (node != NULL && leaderless_clock_is_set(node->leaderless)) {
+        hlc_time time = hlc_from_ms(leaderless_clock_peek_ms(node->leaderless) + SKEW_MS);
+        (void)leaderless_clock_stamp(node->leaderless, time, &time); /* Or it stays as it is. */
+    }
+}
+
 static void send_request(struct actor *actor)
 {
     struct world *world = actor->world;
@@ -256,6 +270,9 @@ static void send_request(struct actor *actor)
     const char *level = LEVELS[draw_level(actor)];
     const char *key = KEYS[contender->key];
     if (contender->kind == HISTORY_WRITE) {
+        if (world->phase == PHASE_FIRE && prng_chance(&actor->prng, 1, 3)) {
+            skew_stamps(actor);
+        }
         actor_send(actor, "SET %s %s LEVEL %s", key, value, level);
     } else {
         actor_send(actor, "Q.WITH LEVEL %s %s %s", level,
