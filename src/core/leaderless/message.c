@@ -16,7 +16,8 @@
  *   COMPARED   number 4, done 1, next 8, V, count 4, records: size 4 and record each
  *   APPLIED    receipts: time 8, flags 1 (1: an unused dot follows, 2: unused) each
  *
- * A RANGE with `asks` has the kind byte 14, and an ANSWER with `is_cut` has 17.
+ * A RANGE with `asks` has the kind byte 14, and an ANSWER with `is_cut` has 17. With `is_shared`,
+ * an ASK has 18 and an ANSWER 19.
  *
  * A FETCH or STATE has the kind byte 15 or 16, and before its other fields: request 8, sequence 4,
  * asks 1, since as a V. The kind bytes 9 and 10 are refused.
@@ -32,10 +33,12 @@
 #include "base/check.h"
 #include "base/err.h"
 
-#define KIND_RANGE_ASKS 14
-#define KIND_FETCH      15
-#define KIND_STATE      16
-#define KIND_ANSWER_CUT 17
+#define KIND_RANGE_ASKS    14
+#define KIND_FETCH         15
+#define KIND_STATE         16
+#define KIND_ANSWER_CUT    17
+#define KIND_ASK_SHARED    18
+#define KIND_ANSWER_SHARED 19
 
 enum receipt_flag { RECEIPT_HAS_DOT = 1, RECEIPT_UNUSED = 2 };
 
@@ -119,12 +122,22 @@ static bool has_since(unsigned kind)
     return kind == LEADERLESS_MSG_FETCH || kind == LEADERLESS_MSG_STATE;
 }
 
+static uint8_t kind_byte(const struct leaderless_message *message)
+{
+    if (message->is_shared) {
+        Q_CHECK(!message->is_cut);
+        return message->kind == LEADERLESS_MSG_ASK ? KIND_ASK_SHARED : KIND_ANSWER_SHARED;
+    }
+    if (message->kind == LEADERLESS_MSG_RANGE && message->asks) {
+        return KIND_RANGE_ASKS;
+    }
+    return message->is_cut ? KIND_ANSWER_CUT : (uint8_t)message->kind;
+}
+
 static void write_head(const struct leaderless_message *message, struct writer *w)
 {
     if (!has_since(message->kind)) {
-        const bool is_asking_range = message->kind == LEADERLESS_MSG_RANGE && message->asks;
-        const uint8_t kind = message->is_cut ? KIND_ANSWER_CUT : (uint8_t)message->kind;
-        write_u8(w, is_asking_range ? KIND_RANGE_ASKS : kind);
+        write_u8(w, kind_byte(message));
         write_u64(w, message->map_version);
         return;
     }
@@ -433,9 +446,10 @@ static bool read_head(struct reader *r, struct leaderless_message *message)
         read_since(r, message);
         return true;
     }
-    if (kind == KIND_ANSWER_CUT) {
-        message->kind = LEADERLESS_MSG_ANSWER;
-        message->is_cut = true;
+    if (kind >= KIND_ANSWER_CUT && kind <= KIND_ANSWER_SHARED) {
+        message->kind = kind == KIND_ASK_SHARED ? LEADERLESS_MSG_ASK : LEADERLESS_MSG_ANSWER;
+        message->is_cut = kind == KIND_ANSWER_CUT;
+        message->is_shared = !message->is_cut;
         return true;
     }
     if (kind < LEADERLESS_MSG_RANGE || kind > KIND_RANGE_ASKS || has_since(kind)) {

@@ -68,7 +68,10 @@ struct leaderless_message {
     /* REPORT: the sender accepts no more writes, and V covers all of its own. STATE: no replica of
      * the shard accepts writes any more, and `applied` covers all their writes. */
     bool is_done;
-    bool is_cut;       /* ANSWER: see struct holder. Needs cluster version 8. */
+    bool is_cut; /* ANSWER: see struct holder. Needs cluster version 8. */
+    /* ASK: several overwrites share the question. ANSWER: it holds for every key of the shard: the
+     * record is a head whose time no version exceeds, and no value is a CRDT. Needs version 8. */
+    bool is_shared;
     bool are_all_live; /* STATE: the sender hears all replicas of its shard. */
     group_id other;    /* The asking shard in FETCH, the answering one in STATE; 0 = this shard. */
     uint32_t sequence; /* FETCH, STATE: the number of the page, from 0. */

@@ -81,6 +81,7 @@ struct leaderless_shards {
     uint64_t report_at_ms;
     uint64_t flushed_at_ms;
     uint64_t flush_count; /* Flushes that log_trim.c has started. */
+    uint64_t frame_count; /* Frames and large messages that have left the outbox. */
     uint64_t life_at_ms;
     /* The latest log position at which a replica's retirement was recorded, including replicas that
      * have been freed since. */
@@ -191,6 +192,34 @@ extern const struct pieces_path LEADERLESS_PIECES_PATH;
 bool leaderless_is_being_answered(const struct leaderless_shards *shards,
                                   node_id from,
                                   const struct leaderless_message *message);
+
+/* replica_answers.c */
+/* Answers the coordinator that waits for an applied entry. */
+void leaderless_answer_entry(struct leaderless_replica *replica,
+                             const struct leaderless_entry *entry);
+/* Sends `origin` the acknowledgements that it requested for the applied entries [first, last]. */
+void leaderless_send_receipts(struct leaderless_replica *replica,
+                              node_id origin,
+                              raft_index first,
+                              raft_index last);
+/* Handles a peer's request to confirm that a write is applied here. */
+void leaderless_asked_to_confirm(struct leaderless_replica *replica,
+                                 node_id from,
+                                 const struct leaderless_message *);
+/* Answers the held confirmation requests whose write has arrived. */
+void leaderless_answer_held(struct leaderless_replica *replica);
+void leaderless_drop_held(struct leaderless_replica *replica);
+/* Handles a peer's request for the version of a key. */
+void leaderless_replica_asked(struct leaderless_replica *replica,
+                              node_id from,
+                              const struct leaderless_message *question);
+/* Sends the version of `key` to `answer_to`, which may be a round on this node. */
+void leaderless_replica_answer(struct leaderless_replica *replica,
+                               const struct leaderless_return *answer_to,
+                               struct bytes key,
+                               bool with_value);
+/* Whether replica->newest answers the query of a quorum overwrite, whatever its key. */
+bool leaderless_answers_for_all_keys(struct leaderless_replica *replica);
 
 /* log_repair.c */
 /* As leaderless_replica_repair, for a caller that has checked the disk's space itself. */

@@ -338,6 +338,8 @@ static void take_state(struct leaderless_replica *replica, const struct leaderle
     replica->first = state->released + 1;
     replica->last = state->released;
     replica->gone = state->gone;
+    replica->newest = state->newest;
+    replica->knows_newest = state->knows_newest;
     replica_life_init(&replica->life, !state->is_new, state->needs_resync, state->filled);
     replica->resume.current = state->resume;
     if (!state->skips_stranded_scan) {
@@ -359,6 +361,7 @@ int leaderless_replica_start(struct leaderless_shards *shards,
         const bool has_state = leaderless_replica_is_member(replica) && !is_of_successor(replica) &&
                                !is_seated_late(replica);
         replica_life_init(&replica->life, has_state, false, 0);
+        replica->knows_newest = true;
     }
     const raft_index log_first = take_entries(replica, found);
     int err =

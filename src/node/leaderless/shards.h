@@ -50,6 +50,13 @@ struct leaderless_replica_low {
     hlc_time next_after; /* `next` is reported once all peers have the own writes up to here. */
 };
 
+/* The latest question that a replica's overwrites share (round_query.c). */
+struct shared_question {
+    uint64_t last_round;  /* Number of the last round that shares it. */
+    uint64_t frame_count; /* It is unsent while shards->frame_count has this value. */
+    uint32_t places;      /* A bit for each holder that is asked. */
+};
+
 struct leaderless_replica {
     struct leaderless_shards *shards; /* Borrowed, like `ctx`. */
     struct node_context *ctx;
@@ -90,6 +97,11 @@ struct leaderless_replica {
     struct filling *filling; /* Owned; NULL unless a reshard fills this replica (successor.h). */
     hlc_time since;          /* New writes are stamped above this time (cluster_keyspace.since). */
     raft_index merged_until; /* Index of the last log entry that holds a CRDT value. */
+    /* No version that is logged or stored here is later. Unless `knows_newest`, that holds only for
+     * those logged since the start: before cluster version 8, the time was not saved. */
+    hlc_time newest;
+    bool knows_newest;
+    struct shared_question question;
     struct leaderless_replica_low low;
     struct transfer_progress progress;
     struct transfer_patience patience;
@@ -255,33 +267,6 @@ void leaderless_note_quorum(struct leaderless_shards *shards,
 bool node_peer_is_spare(const struct leaderless_shards *shards, node_id id);
 /* Returns a bit for each of `holders` that is live and not spare. */
 uint32_t leaderless_fastest(const struct leaderless_shards *shards, const struct holders *holders);
-
-/* ---- replica_answers.c ---- */
-
-/* Answers the coordinator that waits for an applied entry. */
-void leaderless_answer_entry(struct leaderless_replica *replica,
-                             const struct leaderless_entry *entry);
-/* Sends `origin` the acknowledgements that it requested for the applied entries [first, last]. */
-void leaderless_send_receipts(struct leaderless_replica *replica,
-                              node_id origin,
-                              raft_index first,
-                              raft_index last);
-/* Handles a peer's request to confirm that a write is applied here. */
-void leaderless_asked_to_confirm(struct leaderless_replica *replica,
-                                 node_id from,
-                                 const struct leaderless_message *);
-/* Answers the held confirmation requests whose write has arrived. */
-void leaderless_answer_held(struct leaderless_replica *replica);
-void leaderless_drop_held(struct leaderless_replica *replica);
-/* Handles a peer's request for the version of a key. */
-void leaderless_replica_asked(struct leaderless_replica *replica,
-                              node_id from,
-                              const struct leaderless_message *question);
-/* Sends the version of `key` to `answer_to`, which may be a round on this node. */
-void leaderless_replica_answer(struct leaderless_replica *replica,
-                               const struct leaderless_return *answer_to,
-                               struct bytes key,
-                               bool with_value);
 
 /* ---- log_repair.c ---- */
 

@@ -8,6 +8,7 @@
 
 #include "base/err.h"
 #include "base/mark.h"
+#include "base/min_max.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "db/machine/versions.h"
@@ -228,6 +229,10 @@ static void advance_scrub(struct scrub *step, uint64_t next)
     step->is_second = false;
     buf_clear(&step->findings);
     replica->checks.place = next;
+    if (!replica->knows_newest) {
+        replica->newest = max_u64(replica->newest, step->slice.newest);
+        replica->knows_newest = next == 0 && replica->checks.is_whole;
+    }
     if (next == 0) {
         end_round(step);
     } else if (step->bytes_left == 0) {
@@ -522,6 +527,7 @@ static void suspect_slice(struct leaderless_replica *replica, uint64_t place)
     scrub_schedule(replica);
     if (checks->is_waiting && !is_busy) {
         checks->place = place;
+        checks->is_whole = false;
         checks->splits = 0;
         wait_until(replica, replica->ctx->now_ms);
     }
@@ -585,6 +591,7 @@ static void begin_step(struct leaderless_replica *replica)
     if (checks->place == 0) {
         checks->begun = replica->machine.meta.applied_index;
         checks->is_open = false;
+        checks->is_whole = true;
         checks->splits = 0;
     }
     const struct holders holders = leaderless_holders(shards, replica->group);

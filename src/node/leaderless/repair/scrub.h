@@ -40,6 +40,7 @@ struct leaderless_checks {
     uint64_t place;     /* Position in key order where the next step begins; 0 = a new round. */
     uint64_t begun;     /* The applied index when the last round began. */
     bool is_open;       /* Another round is needed: a key was undecided, or damage is suspected. */
+    bool is_whole;      /* The round began at the first key. */
     uint64_t splits;    /* Keys in this round that differ without a majority. */
     uint64_t differing; /* Value of `splits` at the end of the last complete round. */
     uint32_t repeats;   /* Consecutive rounds that ended with `is_open`, without writes between. */

@@ -15,6 +15,7 @@ struct scrub_slice {
     hlc_time now;           /* Versions that have expired by this time count as deleted. */
     uint64_t next;          /* Where the read stopped; 0 = the end of the shard. */
     uint64_t hash;          /* Hash of the slice's visible keys and values. */
+    hlc_time newest;        /* The time of its latest version. */
     struct state_page page; /* Owned. All versions in the slice, including tombstones. */
 };
 

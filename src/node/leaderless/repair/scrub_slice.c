@@ -2,6 +2,7 @@
  * records. */
 #include "base/err.h"
 #include "base/hash.h"
+#include "base/min_max.h"
 #include "db/machine/versions.h"
 #include "node/leaderless/repair/scrub_private.h"
 
@@ -26,6 +27,7 @@ static bool add_version(void *context, const struct leaderless_record *record)
     if (slice->end != 0 && key_place(record->key) >= slice->end) {
         return false;
     }
+    slice->newest = max_u64(slice->newest, record->version.dot.hlc);
     const uint64_t hash = version_hash(record, slice->now);
     if (hash != 0) {
         slice->hash = hash_bytes_seeded(bytes_of(&hash, sizeof hash), slice->hash);
@@ -39,6 +41,7 @@ int slice_read(struct engine *engine, struct scrub_slice *slice, size_t keys_max
     struct reading reading = {.slice = slice, .bytes_max = bytes_max};
     uint64_t next = slice->place;
     slice->hash = 0;
+    slice->newest = 0;
     slice->page.count = 0;
     buf_clear(&slice->page.records);
     const int err = stored_walk(engine, slice->group, &next, keys_max, add_version, &reading);

@@ -14,6 +14,7 @@ const struct pieces_path LEADERLESS_PIECES_PATH = {.is_leaderless = true};
 static void flush_peer(struct leaderless_shards *shards, struct peer *peer)
 {
     list_remove(&peer->leaderless->said_link);
+    shards->frame_count++;
     struct buf *out = links_send_begin(shards->links, peer->id, PEER_LEADERLESS);
     if (out != NULL) {
         buf_append_uint(out, leaderless_clock_announce(shards), 8);
@@ -73,11 +74,12 @@ struct buf *leaderless_send(struct leaderless_shards *shards,
 {
     const size_t most = LEADERLESS_MESSAGE_HEAD_MAX + message->key.size + message->record.size +
                         message->receipts.size + message->since.size;
+    const bool is_large = pieces_are_needed(shards->links, most + tail_size);
+    shards->frame_count += is_large;
     struct buf *out =
-        pieces_are_needed(shards->links, most + tail_size)
-            ? pieces_begin(shards->links, to, LEADERLESS_PIECES_PATH, PEER_LEADERLESS,
-                           name_of(message->kind, group, message), 8 + most + tail_size)
-            : said_to(shards, to);
+        is_large ? pieces_begin(shards->links, to, LEADERLESS_PIECES_PATH, PEER_LEADERLESS,
+                                name_of(message->kind, group, message), 8 + most + tail_size)
+                 : said_to(shards, to);
     if (out == NULL) {
         return NULL;
     }

@@ -11,6 +11,7 @@
 #include "node/leaderless/hints/hints.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/rounds/rounds.h"
+#include "node/leaderless/storage/crdt_store.h"
 #include "node/leaderless/time/clock_driver.h"
 
 /* Maximum CONFIRM requests held until their writes arrive. A coordinator repeats one that is
@@ -85,6 +86,30 @@ void leaderless_replica_answer(struct leaderless_replica *replica,
     stored_release(&replica->machine, &stored);
 }
 
+bool leaderless_answers_for_all_keys(struct leaderless_replica *replica)
+{
+    /* One version from a clock that was far ahead must not hold up the writes of other keys. */
+    return replica->knows_newest && !replica->life.is_cut && !crdt_store_is_used(replica) &&
+           !hlc_is_ahead(replica->newest, leaderless_clock_now_ms(replica->shards),
+                         ORIGIN_CLOCK_DRIFT_MS);
+}
+
+static void answer_for_all_keys(struct leaderless_replica *replica,
+                                const struct leaderless_return *answer_to)
+{
+    const struct leaderless_record newest = {.version.dot = {replica->newest, replica->ctx->self}};
+    const struct leaderless_message message = {
+        .kind = LEADERLESS_MSG_ANSWER,
+        .map_version = replica->ctx->view.map->version,
+        .request = answer_to->request,
+        .number = answer_to->number,
+        .is_shared = true,
+        .applied = *leaderless_replica_vector(replica),
+        .record = record_of(replica->shards, &newest, false),
+    };
+    (void)leaderless_send(replica->shards, answer_to->node, replica->group, &message, 0);
+}
+
 /* Whether the sender knows of the last change of replicas. Otherwise the version that it sends may
  * come from a replica that has left, or be older than a purged tombstone. */
 static bool is_up_to_date(const struct leaderless_replica *replica,
@@ -109,7 +134,11 @@ void leaderless_replica_asked(struct leaderless_replica *replica,
     if (leaderless_has_state(replica) && leaderless_clock_stamp(replica->shards, 0, &time)) {
         leaderless_heartbeat(&replica->core, time);
     }
-    leaderless_replica_answer(replica, &answer_to, question->key, question->asks);
+    if (question->is_shared && leaderless_answers_for_all_keys(replica)) {
+        answer_for_all_keys(replica, &answer_to);
+    } else {
+        leaderless_replica_answer(replica, &answer_to, question->key, question->asks);
+    }
 }
 
 /* ---- confirming ---- */

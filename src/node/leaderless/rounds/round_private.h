@@ -54,6 +54,8 @@ struct round {
     uint64_t record_sent_ms; /* Writes: when it last went to a joining replica; 0 = never. */
     struct write_round write;
     enum query_stage past_stage;
+    bool may_share; /* The query needs only a time, so it can share another round's question. */
+    uint64_t next_sharer;     /* Number of the next round that shares its question; 0 = none. */
     size_t past_size;         /* Size of the local value, as an estimate of the answers' size. */
     uint64_t values_asked_ms; /* When the query phase last asked for values; 0 = never. */
     struct round_scan *scan;  /* Owned. State of a SCAN, once its initial read is done. */
@@ -112,6 +114,8 @@ void round_pass_turn(struct round *round);
 void round_await_receipts(struct round *round);
 /* The shard's holders as the round's questions count them: with `is_cut` from their answers. */
 struct holders round_asked_holders(const struct round *round);
+/* Returns NULL if no open round has that number. */
+struct round *round_find(const struct leaderless_shards *shards, uint64_t number);
 /* Returns the coordinating local replica, or NULL if it has been freed. */
 struct leaderless_replica *round_replica(const struct round *round);
 /* Called when this node is no longer a replica of the shard. Routes the request to another replica,

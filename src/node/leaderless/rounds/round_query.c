@@ -1,6 +1,10 @@
 /* The query phase of a leaderless write: reads the versions that the write must supersede from
  * other replicas before it is logged (core/leaderless/rounds/query_phase.h). `round->past` is the
- * phase's state, and `round->token` holds the client's causal dependencies. */
+ * phase's state, and `round->token` holds the client's causal dependencies.
+ *
+ * An overwrite at `quorum` or `all` needs only a time to exceed, and a replica's newest version of
+ * any key will do. So the overwrites of a shard share a question for as long as it has not been
+ * sent. Each thus gets an answer that was given after it began. */
 #include "base/check.h"
 #include "base/err.h"
 #include "node/leaderless/private.h"
@@ -71,9 +75,15 @@ static void begin_query(struct round *round, struct leaderless_replica *replica)
     const uint64_t silence_ms = ctx->options.election_max_ms;
     query_phase_begin(&round->past, round->level,
                       ctx->now_ms + (half_ms < silence_ms ? half_ms : silence_ms), deadline_ms);
+    /* A retried write brings its stamp, which is compared with its own key's versions. */
+    round->may_share = round->level >= LEADERLESS_QUORUM && round->copy.kind == COPY_NONE &&
+                       is_overwrite(round) && node_has_version(ctx, CLUSTER_VERSION_8) &&
+                       leaderless_answers_for_all_keys(replica);
     /* The clock is above the versions that wait in the log, but after a restart not above all that
      * read repair has stored. */
-    const struct crdt_stored stored = crdt_stored_of(replica, round->key);
+    const struct crdt_stored stored = round->may_share
+                                          ? (struct crdt_stored){.time = replica->newest}
+                                          : crdt_stored_of(replica, round->key);
     const struct query_answer own = {ctx->self, ctx->view.map->version,
                                      leaderless_replica_vector(replica), stored.time};
     query_phase_answered(&round->past, &own);
@@ -86,6 +96,22 @@ static void begin_query(struct round *round, struct leaderless_replica *replica)
     round->past_stage = QUERY_ASKING;
 }
 
+/* Adds the round to the shard's unsent question to the same replicas. If there is none, returns
+ * false, and the round's own question becomes that. */
+static bool share_question(struct round *round, struct shared_question *question, uint32_t places)
+{
+    const uint64_t frame_count = round->shards->frame_count;
+    const bool is_unsent = question->frame_count == frame_count;
+    struct round *last = is_unsent && question->places == places
+                             ? round_find(round->shards, question->last_round)
+                             : NULL;
+    *question = (struct shared_question){round->number, frame_count, places};
+    if (last != NULL) {
+        last->next_sharer = round->number;
+    }
+    return last != NULL;
+}
+
 /* Bit i of `places` stands for holders->members[i]. */
 static void query_replicas(struct round *round, const struct holders *holders, uint32_t places)
 {
@@ -96,6 +122,7 @@ static void query_replicas(struct round *round, const struct holders *holders, u
         .request = round->number,
         .number = 1,
         .asks = round->past.wants_values,
+        .is_shared = round->may_share,
         .key = round->key,
     };
     for (size_t i = 0; i < holders->count; i++) {
@@ -135,7 +162,11 @@ enum query_phase_outcome round_run_query(struct round *round, struct leaderless_
          * writes that the client has seen. */
         const uint32_t fastest = leaderless_fastest(round->shards, &holders);
         const bool suffice = is_first && covers && holders_suffice(&holders, round->level, fastest);
-        query_replicas(round, &holders, suffice ? fastest : holders_live(&holders));
+        const uint32_t places = suffice ? fastest : holders_live(&holders);
+        round->may_share = round->may_share && is_first;
+        if (!round->may_share || !share_question(round, &replica->question, places)) {
+            query_replicas(round, &holders, places);
+        }
     }
     return outcome;
 }

@@ -268,6 +268,7 @@ static void take_number(struct round *round)
 {
     struct rounds *rounds = round->shards->rounds;
     round->number = ++rounds->last_number;
+    round->next_sharer = 0;
     round->epoch = epoch_of(round);
     hash_link_add(&rounds->by_number, &round->id_link, round->number);
 }
@@ -524,7 +525,7 @@ void round_expire(struct leaderless_shards *shards, struct node_request *request
 
 /* ---- events ---- */
 
-static struct round *find_round(const struct leaderless_shards *shards, uint64_t number)
+struct round *round_find(const struct leaderless_shards *shards, uint64_t number)
 {
     for (struct hash_entry *link = hash_table_chain(&shards->rounds->by_number, number);
          link != NULL; link = link->next) {
@@ -540,7 +541,7 @@ static void on_confirmation(struct leaderless_shards *shards,
                             uint64_t number,
                             const struct write_confirm *confirm)
 {
-    struct round *round = find_round(shards, number);
+    struct round *round = round_find(shards, number);
     if (round != NULL && round->is_write && round->is_begun) {
         write_round_confirmed(&round->write, confirm);
         advance_round(round);
@@ -549,7 +550,7 @@ static void on_confirmation(struct leaderless_shards *shards,
 
 void rounds_written(struct leaderless_shards *shards, const struct leaderless_entry *entry)
 {
-    struct round *round = find_round(shards, entry->answer_to.request);
+    struct round *round = round_find(shards, entry->answer_to.request);
     const struct write_confirm confirm = {.node = shards->ctx->self,
                                           .map_version = shards->ctx->view.map->version,
                                           .dot = entry->dot};
@@ -636,17 +637,36 @@ static void keep_answer(struct round *round, node_id from, struct bytes bytes, b
     }
 }
 
+/* Gives the answer to the write that asked, and to those that share its question. If it does not
+ * hold for their keys, they ask again at once. */
+static void answer_queries(struct round *round,
+                           node_id from,
+                           const struct leaderless_message *answer)
+{
+    const struct leaderless_shards *shards = round->shards;
+    while (round != NULL) {
+        const uint64_t next = round->next_sharer;
+        if (answer->is_shared || round->number == answer->request) {
+            round_take_query_answer(round, from, answer);
+        } else if (round->past_stage == QUERY_ASKING) {
+            round->past.due_at_ms = 0;
+        }
+        round->next_sharer = answer->is_shared ? next : 0;
+        advance_round(round);
+        round = next != 0 ? round_find(shards, next) : NULL;
+    }
+}
+
 void rounds_answered(struct leaderless_shards *shards,
                      node_id from,
                      const struct leaderless_message *message)
 {
-    struct round *round = find_round(shards, message->request);
+    struct round *round = round_find(shards, message->request);
     if (round != NULL && message->is_cut) {
         replica_set_add(&round->cut, from);
     }
     if (round != NULL && round->is_write) {
-        round_take_query_answer(round, from, message);
-        advance_round(round);
+        answer_queries(round, from, message);
         return;
     }
     if (round == NULL || !round->is_begun) {

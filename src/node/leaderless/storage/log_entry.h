@@ -61,13 +61,15 @@ struct leaderless_state {
     /* A restart needs no scan for stranded writes (repair/stranded.h). */
     bool skips_stranded_scan;
     bool needs_resync; /* The replica must resynchronize with its peers (struct replica_life). */
+    bool knows_newest; /* This and `newest` are as in struct leaderless_replica. */
+    hlc_time newest;
     /* For a new shard of a reshard. The old keyspace is sealed against writes in some map version;
      * this is that version once the replica has copied all writes from before it, and else 0. */
     uint64_t filled;
     /* Position of an unfinished state transfer. */
     struct scan_position resume;
 };
-#define LEADERLESS_STATE_SIZE_MAX (44 + 24 * VECTOR_MAX)
+#define LEADERLESS_STATE_SIZE_MAX (52 + 24 * VECTOR_MAX)
 void leaderless_state_write(struct writer *w, const struct leaderless_state *state);
 /* Returns false if the bytes are not a leaderless state, such as those of a Raft group. */
 bool leaderless_state_read(struct bytes in, struct leaderless_state *out_state);

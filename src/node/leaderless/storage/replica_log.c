@@ -14,10 +14,12 @@
 #define STATE_FORMAT 0x83 /* Raft groups' STATE records begin with small numbers. */
 /* Minimum interval between two reports of dropped entries to the log on disk. */
 #define RELEASE_MS 1000
-/* Flag of a STATE record that ends with the position of a state transfer. */
+/* Flag of a STATE record that has the position of a state transfer. */
 #define STATE_HAS_RESUME 8
 /* The flag for leaderless_state.skips_stranded_scan. */
 #define STATE_STRANDED_IN_LOG 16
+/* Flag of a STATE record that ends with leaderless_state.newest. */
+#define STATE_HAS_NEWEST 32
 /* A replica with this many unsynced or unapplied bytes stops requesting pages. */
 #define BACKLOG_SIZE_MAX ((uint64_t)4 << 20)
 
@@ -91,12 +93,16 @@ void leaderless_state_write(struct writer *w, const struct leaderless_state *sta
     write_u64(w, state->released);
     write_u8(w, (uint8_t)(state->is_new | state->is_retired << 1 | state->needs_resync << 2 |
                           (has_resume ? STATE_HAS_RESUME : 0) |
+                          (state->knows_newest ? STATE_HAS_NEWEST : 0) |
                           (state->skips_stranded_scan ? STATE_STRANDED_IN_LOG : 0)));
     write_u64(w, state->filled);
     write_vector(w, &state->gone);
     if (has_resume) {
         write_u64(w, state->resume.place);
         write_vector(w, &state->resume.upto);
+    }
+    if (state->knows_newest) {
+        write_u64(w, state->newest);
     }
 }
 
@@ -112,6 +118,8 @@ struct leaderless_state leaderless_state_of(const struct leaderless_replica *rep
         .filled = replica->life.filled,
         /* A replica that is replayed before the node has its map cannot tell. */
         .skips_stranded_scan = replica->ctx->has_real_map && stranded_are_in_log(replica),
+        .knows_newest = replica->knows_newest && node_has_version(replica->ctx, CLUSTER_VERSION_8),
+        .newest = replica->newest,
         .resume = resume->earlier.place > resume->current.place ? resume->earlier : resume->current,
     };
 }
@@ -148,7 +156,9 @@ bool leaderless_state_read(struct bytes in, struct leaderless_state *out_state)
         out_state->resume.place = read_u64(&r);
         read_vector(&r, &out_state->resume.upto);
     }
-    return flags < 2 * STATE_STRANDED_IN_LOG && reader_is_done(&r);
+    out_state->knows_newest = (flags & STATE_HAS_NEWEST) != 0;
+    out_state->newest = out_state->knows_newest ? read_u64(&r) : 0;
+    return flags < 2 * STATE_HAS_NEWEST && reader_is_done(&r);
 }
 
 /* ---- entries ---- */
@@ -181,6 +191,7 @@ static struct leaderless_entry *add_entry(struct leaderless_replica *replica,
     }
     if (kind != LEADERLESS_ENTRY_JUMP) {
         entry->dot = leaderless_record_dot(payload_bytes(payload));
+        replica->newest = max_u64(replica->newest, entry->dot.hlc);
         if (leaderless_record_merges(payload_bytes(payload))) {
             replica->merged_until = replica->last;
         }

@@ -243,6 +243,20 @@ TEST(the_answer_of_a_cut_replica_has_a_kind_byte_of_its_own)
     }
 }
 
+TEST(a_shared_question_and_its_answer_have_kind_bytes_of_their_own)
+{
+    for (int kind = LEADERLESS_MSG_ASK; kind <= LEADERLESS_MSG_ANSWER; kind++) {
+        uint8_t record[64];
+        struct leaderless_message message = message_of((enum leaderless_message_kind)kind, record);
+        message.is_shared = true;
+        const struct sample sample = encode(&message, 4);
+        struct leaderless_message back;
+        EXPECT(sample.bytes[0] == (kind == LEADERLESS_MSG_ASK ? 18 : 19));
+        REQUIRE(decode(&sample, sample.size, &back) == Q_OK);
+        EXPECT(back.kind == message.kind && back.is_shared && !back.is_cut);
+    }
+}
+
 TEST(random_receipts_are_read_back_in_order)
 {
     struct prng prng;
