@@ -335,9 +335,10 @@ def secure_status(port, settings, method, login):
 
 
 def secure_get(port, settings):
-    with Resp.__new__(Resp) as client:
-        client.socket = secure_socket(port, settings)
-        client.file = client.socket.makefile("rb")
+    client = Resp.__new__(Resp)
+    client.socket = secure_socket(port, settings)
+    client.file = client.socket.makefile("rb")
+    with client:
         client.ok("AUTH", "shop", "secret")
         return client.command("GET", "k")
 
