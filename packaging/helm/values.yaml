@@ -159,6 +159,8 @@ restore:
   span: ""
   # If that time cannot be restored, the nearest earlier one is. Leaderless keyspaces need this.
   allowEarlier: false
+  # Accepts a state from during an import, which may lack keys of that import's source.
+  allowUnfinishedImport: false
   resources:
     requests: {cpu: 100m, memory: 256Mi}
     limits: {memory: 1Gi}

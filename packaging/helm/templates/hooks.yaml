@@ -75,6 +75,9 @@
             {{- if .allowEarlier }}
             - --allow-earlier
             {{- end }}
+            {{- if .allowUnfinishedImport }}
+            - --allow-unfinished-import
+            {{- end }}
           {{- include "quorate.tool" (list $ .) | nindent 10 }}
       {{- include "quorate.toolVolumes" (list $ .) | nindent 6 }}
 {{- end }}

@@ -8,6 +8,7 @@
 #include "cli/backup/target.h"
 #include "cli/backup/users.h"
 #include "cli/connect/locator.h"
+#include "cli/import/state.h"
 #include "cli/text/plural.h"
 
 #include <poll.h>
@@ -195,18 +196,22 @@ static bool copy_shards(struct backup *backup)
     return false;
 }
 
-void backup_warn_of_imports(const struct cluster_client *client, const json_t *manifest)
+bool backup_check_imports(const struct cluster_client *client, json_t *manifest, bool refuses)
 {
     const json_t *keyspaces = json_object_get(manifest, "keyspaces");
+    bool is_accepted = true;
     for (size_t i = 0; i < json_array_size(keyspaces); i++) {
         const json_t *keyspace = json_array_get(keyspaces, i);
-        if (cluster_field_is(json_object_get(keyspace, "import"), "state", "unfinished")) {
-            cluster_error(
-                client,
-                "warning: keyspace %s holds an unfinished import, and may lack keys of its source",
-                cluster_text(keyspace, "name"));
+        if (cluster_field_is(json_object_get(keyspace, "import"), "state", "unfinished") ||
+            cluster_find(json_object_get(keyspace, "data"), IMPORT_MARKER, json_true()) != NULL) {
+            cluster_error(client,
+                          "%skeyspace %s holds an unfinished import, and may lack keys of its "
+                          "source. A restore or export of it needs --allow-unfinished-import",
+                          refuses ? "" : "warning: ", cluster_text(keyspace, "name"));
+            is_accepted = !refuses;
         }
     }
+    return is_accepted;
 }
 
 /* Makes a file of the old backup part of this backup, by reference or by copying. Returns the
@@ -263,7 +268,7 @@ static bool copy_all(struct backup *backup)
     }
     json_t *manifest = make_manifest(backup);
     (void)json_object_update_new(manifest, scripts);
-    backup_warn_of_imports(&request->client, manifest);
+    (void)backup_check_imports(&request->client, manifest, false); /* The rest needs a backup. */
     const int result = manifest_store(backup->store, manifest);
     json_decref(manifest);
     return is_written(backup, result);

@@ -134,7 +134,8 @@ void backup_set_data(struct backup_shard *shard,
                      size_t shared_count);
 void backup_need_format(struct backup *backup, unsigned format);
 
-/* Prints a warning for each keyspace in the manifest that holds an unfinished import. */
-void backup_warn_of_imports(const struct cluster_client *client, const json_t *manifest);
+/* Names each keyspace of the manifest that holds an unfinished import, by its record or by a member
+ * IMPORT_MARKER in an entry of `data`. Returns false if there is one, and `refuses`. */
+bool backup_check_imports(const struct cluster_client *client, json_t *manifest, bool refuses);
 
 #endif

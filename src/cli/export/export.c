@@ -264,6 +264,19 @@ static bool walk_job(struct exporting *exporting, const struct export_job *job)
     return err == Q_OK;
 }
 
+static bool accepts_imports(struct exporting *exporting)
+{
+    const struct export_request *request = exporting->request;
+    exporting->is_refused = !request->allows_unfinished_import && !request->is_forced &&
+                            export_has_unfinished_import(exporting);
+    if (exporting->is_refused) {
+        cluster_error(&request->client,
+                      EXPORT_UNFINISHED ". Finish it, or accept that keys may "
+                                        "be missing with --allow-unfinished-import");
+    }
+    return !exporting->is_refused;
+}
+
 bool export_walk(struct exporting *exporting,
                  const struct export_server *server,
                  const struct value_sink *sink,
@@ -279,22 +292,19 @@ bool export_walk(struct exporting *exporting,
         (struct value_encoder){.sink = *sink, .server = server, .now_ms = clock_wall_ms()};
     exporting->bytes = 0;
     progress_begin(&exporting->progress, exporting->request->client.errors, "export");
-    bool is_done = true;
+    bool is_done = accepts_imports(exporting);
     for (size_t i = 0; i < exporting->job_count && is_done; i++) {
         is_done = select(sink->context, &exporting->jobs[i]) == Q_OK &&
                   walk_job(exporting, &exporting->jobs[i]);
     }
     progress_end(&exporting->progress);
-    return is_done;
+    return is_done && accepts_imports(exporting); /* The walk may have met an import's keys. */
 }
 
 enum cli_exit export_report(const struct exporting *exporting, const char *target, FILE *out)
 {
     const struct cluster_client *client = &exporting->request->client;
     const struct value_encoder *encoder = &exporting->encoder;
-    if (export_has_unfinished_import(exporting)) {
-        cluster_error(client, "warning: " EXPORT_UNFINISHED);
-    }
     const bool lacks_siblings = encoder->with_siblings > 0 && !exporting->request->skips_siblings;
     if (encoder->with_siblings > 0) {
         cluster_error(client,

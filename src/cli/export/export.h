@@ -20,7 +20,8 @@ struct export_request {
     int64_t database;     /* The database for `keyspace`; -1 = its number, or 0 if it has none. */
     bool skips_functions;
     bool skips_siblings; /* Dropping concurrent values is no failure. */
-    bool is_forced;      /* Replace data even if the checks of guard.h object. */
+    bool is_forced;      /* Go on even if the checks of guard.h object. */
+    bool allows_unfinished_import;
 };
 
 /* `path` may be "-". A file appears only when it is complete. */
@@ -52,6 +53,7 @@ struct exporting {
     uint64_t database;      /* The database that `keyspace` fills. */
     /* export_walk has skipped state keys of `quorate import redis --follow`. */
     bool has_import_keys;
+    bool is_refused;    /* A guard has stopped the export before it changed its target. */
     json_t *unnumbered; /* Owned: names of keyspaces that have keys but no number for a database. */
     struct buf functions; /* Owned: the code of each library, prefixed by its size. */
     size_t function_count;

@@ -1,6 +1,6 @@
 /* Decides whether an export may replace existing data in its target, so that exporting back after a
  * migration loses no keys (docs/reference/migration.md). The evidence is the record that `quorate
- * import` leaves in each keyspace. The functions need a completed export_walk. */
+ * import` leaves in each keyspace. The answers are final only after a completed export_walk. */
 #ifndef Q_CLI_EXPORT_GUARD_H
 #define Q_CLI_EXPORT_GUARD_H
 

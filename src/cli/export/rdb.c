@@ -16,8 +16,7 @@ struct output {
     const struct cluster_client *client;
     const char *path;
     FILE *file;
-    int failure;     /* The first errno; 0 = none. */
-    bool is_refused; /* The existing file must stay. */
+    int failure; /* The first errno; 0 = none. */
     struct rdb_writer writer;
 };
 
@@ -131,14 +130,15 @@ static bool publish(struct output *output, const char *partial, const char *pare
     return check_output(output) == Q_OK;
 }
 
-static bool may_replace(const struct exporting *exporting, struct output *output)
+static bool may_replace(struct exporting *exporting, const struct output *output)
 {
     struct stat status;
     if (stat(output->path, &status) != 0) {
         return true;
     }
-    output->is_refused = !exporting->request->is_forced && export_has_unfinished_import(exporting);
-    if (output->is_refused) {
+    exporting->is_refused =
+        !exporting->request->is_forced && export_has_unfinished_import(exporting);
+    if (exporting->is_refused) {
         cluster_error(output->client,
                       "%s was not replaced: " EXPORT_UNFINISHED ". --force replaces it anyway",
                       output->path);
@@ -146,7 +146,7 @@ static bool may_replace(const struct exporting *exporting, struct output *output
         cluster_error(output->client, "replacing %s, which has %lld bytes", output->path,
                       (long long)status.st_size);
     }
-    return !output->is_refused;
+    return !exporting->is_refused;
 }
 
 static bool write_file(struct exporting *exporting,
@@ -199,5 +199,5 @@ enum cli_exit export_rdb(const struct export_request *request,
         is_done ? export_report(&exporting, path, is_stdout ? client->errors : client->out)
                 : CLI_ERROR;
     export_close(&exporting);
-    return output.is_refused ? CLI_CONDITION_FAILED : code;
+    return exporting.is_refused ? CLI_CONDITION_FAILED : code;
 }

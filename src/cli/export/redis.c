@@ -32,7 +32,6 @@ struct target {
     struct masters *masters;     /* Owned; NULL if the peer is not a cluster. */
     struct redis *redis;         /* Owned: the current connection. */
     uint64_t evictions;          /* Summed over the masters. */
-    bool is_refused;             /* The server's keys must stay. */
     bool lacks_statistics;       /* A master does not count its commands. */
     uint32_t write_digest;       /* A digest of the write counts of all masters. */
     const char *write_objection; /* NULL, or a static text about writes after the cut-over. */
@@ -179,8 +178,8 @@ static bool is_empty(struct target *target)
         return false;
     }
     struct bytes info = last_reply(target);
-    target->is_refused = next_replaced(target, &info, &database, &keys);
-    return !target->is_refused ||
+    target->exporting->is_refused = next_replaced(target, &info, &database, &keys);
+    return !target->exporting->is_refused ||
            fail_with(target, "it has keys, and nothing was written. --flush deletes them first");
 }
 
@@ -250,7 +249,7 @@ static bool may_flush(struct target *target)
         }
         objection = objection != NULL ? objection : target->write_objection;
         if (objection != NULL) {
-            target->is_refused = true;
+            target->exporting->is_refused = true;
             cluster_error(&target->exporting->request->client,
                           "--flush would delete the %" PRId64 " %s of database %" PRId64
                           " at %s, but %s",
@@ -258,7 +257,7 @@ static bool may_flush(struct target *target)
                           target->redis->address, objection);
         }
     }
-    return !target->is_refused ||
+    return !target->exporting->is_refused ||
            print_error(target, "nothing was done. --force deletes them anyway");
 }
 
@@ -610,5 +609,5 @@ enum cli_exit export_redis(const struct export_request *request,
     buf_deinit(&target.payload);
     heap_free(target.missing);
     heap_free(target.slot_keys);
-    return target.is_refused ? CLI_CONDITION_FAILED : code;
+    return exporting.is_refused ? CLI_CONDITION_FAILED : code;
 }

@@ -17,6 +17,8 @@
     STORAGE_OPTIONS,                                                                               \
     {"skip-functions", OPTION_SWITCH, false, "false", "leave out the function libraries", 0, 0,    \
      NULL},                                                                                        \
+    {"allow-unfinished-import", OPTION_SWITCH, false, "false",                                     \
+     "accept a keyspace whose import was not finished or cut over", 0, 0, NULL},                   \
     {"skip-siblings", OPTION_SWITCH, false, "false",                                               \
      "succeed although only one of a key's concurrent values is exported", 0, 0, NULL}
 /* clang-format on */
@@ -88,6 +90,7 @@ static enum cli_exit read_request(const struct options *options,
         .keyspace = is_all ? NULL : options_text(options, "keyspace"),
         .database = has_database ? (int64_t)options_number(options, "db") : -1,
         .skips_siblings = options_switch(options, "skip-siblings"),
+        .allows_unfinished_import = options_switch(options, "allow-unfinished-import"),
         .is_forced = options_switch(options, "force"),
         .skips_functions = options_switch(options, "skip-functions")};
     return CLI_OK;

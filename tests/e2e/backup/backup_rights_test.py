@@ -72,7 +72,8 @@ def fetched_once():
         settled(cluster.resp(1), "Q.IMPORT", "UNFINISHED", 0)
         contains(quorate(cluster, "backup", second, "--since", first), "unfinished import")
         equal([file.stat().st_nlink for file in second.glob("*.shard")], [2])
-        contains(quorate(cluster, "restore", second, "--keyspace", 0, "--as", "copy"), "unfinished")
+        contains(quorate(cluster, "restore", second, "--keyspace", 0, "--as", "copy",
+                         "--allow-unfinished-import"), "unfinished")
         keyspaces = json.loads(http_get(cluster.http(1), "/v1/cluster")[2])["keyspaces"]
         equal([each["import"]["state"] for each in keyspaces], ["unfinished"] * 2)
         contains(quorate(cluster, "keyspace", "drop", "copy", "--force"), "with 3 keys")

@@ -136,11 +136,17 @@ def backups():
         tool(source, "keyspace", "alter", "cache", "--quota", QUOTA)
         tool(source, "backup", directory)
         tool(target, "keyspace", "alter", 0, "--quota", QUOTA, "--eviction", "allkeys-random")
-        contains(tool(target, "restore", directory), "default loses its eviction policy")
+        for flags in [], ["--keyspace", 0, "--in-place"]:
+            contains(tool(target, "restore", directory, *flags, code=1), "--remove-eviction")
+        settings = described(target, "default")
+        equal((settings["quota"], settings["eviction"]), (QUOTA, "allkeys-random"))
+        tool(target, "restore", directory, "--keyspace", 0, "--as", "beside")
+        tool(target, "keyspace", "drop", "beside", "--force")
+        tool(target, "restore", directory, "--remove-eviction")
         equal(held_keys(target, 0), held_keys(source, 0))
         expect("eviction" not in described(target, "default"))
         # As if the restore had been interrupted before its last step.
-        marker = re.search(r"restoring-\w+", target.processes[1].stderr()).group()
+        marker = re.findall(r"restoring-\w+", target.processes[1].stderr())[-1]
         tool(target, "keyspace", "alter", "default", "--rename", marker)
         tool(target, "keyspace", "alter", "cache", "--eviction", "allkeys-random")
         contains(tool(target, "restore", directory), "it is done again")

@@ -87,12 +87,15 @@ def guarded_export():
         send(source.port, "XGROUP CREATE s g 0 MKSTREAM; SELECT 2; MSET a 1 b 2")
         send(cluster.resp(1), "SELECT 2; SET own 1")
         export = ("export", "redis", source.address, "--flush")
+        allow = "--allow-unfinished-import"
         with Importer(source.address, cluster) as importer:
             source.ok("XGROUP", "CREATECONSUMER", "s", "g", "idle")
             contains(tool(cluster, *export, code=6), "never cut over")
-            contains(tool(cluster, "export", "rdb", path), "exported 1 key of")
+            contains(tool(cluster, *export, allow, code=6), "--force deletes them anyway")
+            contains(tool(cluster, "export", "rdb", path, allow), "exported 1 key of")
             expect(b"__quorate" not in path.read_bytes())
-            contains(tool(cluster, "export", "rdb", path, "--replace", code=6), "not replaced")
+            contains(tool(cluster, "export", "rdb", path, allow, "--replace", code=6),
+                     "not replaced")
             contains(importer.run(*CUT_OVER, "--skip-databases"), "every change of database 0 of")
             importer.run("--reopen")
         contains(tool(cluster, *export, "--all", code=6), "the 2 keys of database 2")

@@ -246,14 +246,6 @@ static bool take_first(struct restore *restore, const json_t *cluster, int64_t p
         }
         (void)json_object_set_new(body, "value_size_max", json_integer(VALUE_SIZE_ANY));
         remove_policy(body, there);
-        if (json_object_get(there, "eviction") != NULL &&
-            json_object_get(wanted, "eviction") == NULL) {
-            cluster_error(
-                &restore->request->client,
-                "warning: keyspace %s loses its eviction policy and quota, because the "
-                "backup has no policy for it",
-                name_of(restore_find_first(json_object_get(restore->cluster, "keyspaces"))));
-        }
     }
     return restore_alter(restore, name_of(there), body) &&
            (wanted == NULL || reshard_first(restore, wanted));

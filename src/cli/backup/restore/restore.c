@@ -11,6 +11,7 @@
 #include "cli/backup/scripts.h"
 #include "cli/backup/unfinished.h"
 #include "cli/connect/credentials.h"
+#include "cli/import/state.h"
 #include "cli/text/plural.h"
 
 #include <string.h>
@@ -315,6 +316,21 @@ static bool is_finalized_enough(const struct restore *restore)
     return false;
 }
 
+/* The cluster's policy would evict restored keys, so only the operator can choose to lose it. */
+static bool accepts_eviction(const struct restore *restore)
+{
+    const json_t *there = restore_find_first(json_object_get(restore->cluster, "keyspaces"));
+    const json_t *wanted = restore_find_first(json_object_get(restore->manifest, "keyspaces"));
+    if (restore->request->removes_eviction || json_object_get(there, "eviction") == NULL ||
+        wanted == NULL || json_object_get(wanted, "eviction") != NULL) {
+        return true;
+    }
+    cluster_error(&restore->request->client,
+                  "keyspace 0 has an eviction policy, and the backup has none for it. Nothing was "
+                  "changed: --remove-eviction removes the policy and its quota");
+    return false;
+}
+
 /* Closes and creates the keyspaces. Changes nothing if the cluster's time is unknown. */
 static bool begin_writing(struct restore *restore)
 {
@@ -344,7 +360,7 @@ static bool restore_all(struct restore *restore)
     restore_choose_marker(restore);
     bool is_done = restore->cluster != NULL && is_finalized_enough(restore) &&
                    (is_single ? restore_single_may_begin(restore) : restore_may_begin(restore)) &&
-                   begin_writing(restore);
+                   accepts_eviction(restore) && begin_writing(restore);
     progress_begin(&restore->progress, request->client.errors, "restore");
     is_done = is_done && run_pass(restore, "restore", restore->total_keys, fill) &&
               run_pass(restore, "compare", restore->total_keys, restore_check) &&
@@ -417,9 +433,18 @@ static bool restore_users(struct restore *restore)
     return true;
 }
 
+struct survey {
+    struct record_totals totals;
+    json_t *data;
+};
+
 static int survey_record(void *context, const struct record *record)
 {
-    record_totals_add(context, record);
+    struct survey *survey = context;
+    record_totals_add(&survey->totals, record);
+    if (bytes_equal(record->key, bytes_of_text(IMPORT_MARKER))) {
+        (void)json_object_set_new(survey->data, IMPORT_MARKER, json_true());
+    }
     return Q_OK;
 }
 
@@ -431,11 +456,11 @@ int restore_survey(const struct restore_source *source,
     if (json_object_get(data, SURVEYED) != NULL) {
         return Q_OK;
     }
-    struct record_totals totals = {0};
-    const int err = source->read(source->context, data, survey_record, &totals, error, error_size);
+    struct survey survey = {.data = data};
+    const int err = source->read(source->context, data, survey_record, &survey, error, error_size);
     if (err == Q_OK) {
-        (void)json_object_set_new(data, "keys", json_integer((json_int_t)totals.keys));
-        (void)json_object_set_new(data, "digest", manifest_hex(totals.digest));
+        (void)json_object_set_new(data, "keys", json_integer((json_int_t)survey.totals.keys));
+        (void)json_object_set_new(data, "digest", manifest_hex(survey.totals.digest));
         (void)json_object_set_new(data, SURVEYED, json_true());
     }
     return err;
@@ -484,7 +509,9 @@ static bool read_backup(struct restore *restore)
     const bool is_single = request->keyspace != NULL || request->name != NULL;
     return (is_single ? restore_single_choose(restore)
                       : unfinished_leave_out(&request->client, restore->manifest)) &&
-           run_pass(restore, "verify", 0, survey_shards);
+           run_pass(restore, "verify", 0, survey_shards) &&
+           backup_check_imports(&request->client, restore->manifest,
+                                !request->allows_unfinished_import && !request->verify_only);
 }
 
 /* Warns of a backup without keys, or with --once refuses it. Such a backup is usually of a new
@@ -533,10 +560,8 @@ enum cli_exit restore_from(const struct restore_request *request,
                               .source = source,
                               .manifest = source->manifest,
                               .id = source->id + request->shifts_deadlines};
-    const struct cluster_client *client = &request->client;
-    backup_warn_of_imports(client, restore.manifest);
     restore.backup_keyspaces = json_incref(json_object_get(restore.manifest, "keyspaces"));
-    progress_begin(&restore.progress, client->errors, "restore");
+    progress_begin(&restore.progress, request->client.errors, "restore");
     bool is_done = read_backup(&restore);
     if (is_done && !request->verify_only) {
         is_done = accepts_key_count(&restore) && restore_connect(&restore) &&

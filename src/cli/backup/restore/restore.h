@@ -31,6 +31,8 @@ struct restore_request {
     bool is_in_place;     /* A single keyspace may be restored into keyspace 0. */
     bool skips_users;
     bool only_users;
+    bool allows_unfinished_import;
+    bool removes_eviction; /* Keyspace 0 may lose a policy that the backup lacks. */
     bool shifts_deadlines; /* Postpone expiry times by the time elapsed since the source's state. */
     bool verify_only;      /* Check only the files, without contacting a cluster. */
     uint64_t once_id;      /* See once.h; 0 without --once. */
