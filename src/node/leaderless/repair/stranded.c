@@ -181,7 +181,10 @@ static int send_batch(const struct delivery *delivery)
         if (err != Q_OK) {
             return err;
         }
-        send_record(delivery, i, &stored.record);
+        uint8_t deps[DEPS_SIZE_MAX];
+        if (leaderless_trim_deps(delivery->list->replica->shards, &stored.record, deps)) {
+            send_record(delivery, i, &stored.record);
+        }
         stored_release(machine, &stored);
     }
     return Q_OK;

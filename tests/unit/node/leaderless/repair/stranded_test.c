@@ -192,3 +192,29 @@ TEST(a_late_message_revives_no_purged_key)
     heap_free(held);
     loose_close();
 }
+
+TEST(damaged_dependencies_of_a_stranded_write_reach_no_peer)
+{
+    open_with_origin_cut_off(3);
+    strand(OP_SET, "k", "doomed");
+    const struct token invalid = {.seen = UINT64_MAX, .exact_count = 1};
+    struct machine *machine = &replica_at(2)->machine;
+    struct stored_version stored;
+    uint8_t room[DEPS_SIZE_MAX];
+    REQUIRE(stored_read(machine, bytes_of_text("k"), &stored) == Q_OK);
+    struct leaderless_record damaged = stored.record;
+    damaged.deps = deps_encode(&invalid, true, room);
+    stored_write(machine, &damaged, &stored.record);
+    stored_release(machine, &stored);
+    REQUIRE(machine_commit(machine) == Q_OK);
+    world.places[2].may_fail = true;
+    held = NULL;
+    world.judge = hold_first;
+    const struct node_context *ctx = loose_node(2)->ctx;
+    for (int i = 0; i < 3500 && ctx->failure == Q_OK; i++) {
+        root_step(&world);
+    }
+    EXPECT(ctx->failure == Q_ECORRUPT && held == NULL);
+    heap_free(held);
+    loose_close();
+}
