@@ -200,6 +200,8 @@ void startup_compact_finish(struct startup *startup)
         }
         if (stream->shadow != NULL) {
             stream->leaderless = leaderless_state_of(stream->shadow);
+            /* That call leaves the flag out, because the cluster version is not known yet. */
+            stream->leaderless.knows_newest = stream->shadow->knows_newest;
             leaderless_replica_free(stream->shadow);
             stream->shadow = NULL;
         }

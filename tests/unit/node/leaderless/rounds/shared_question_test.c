@@ -12,6 +12,7 @@
 #define SKEW_MS        400
 
 static uint16_t program;
+static uint64_t log_memory_max;
 static size_t questions;   /* Of node 1 to node 2. */
 static hlc_time told_time; /* In node 2's last shared answer. */
 
@@ -43,6 +44,7 @@ static void choose_program(const struct world_place *place, struct node_options 
 {
     (void)place;
     options->version_max = program;
+    options->log_memory_max = log_memory_max > 0 ? log_memory_max : options->log_memory_max;
 }
 
 static struct leaderless_replica *replica_at(node_id at)
@@ -146,6 +148,23 @@ TEST(a_restart_keeps_the_time_of_a_repair_that_has_left_the_log)
     empty_log_and_restart(2);
     (void)set_batch();
     EXPECT(told_time == time && loose_holds(2, LEVEL_ALL, "k", "new"));
+    loose_close();
+}
+
+TEST(a_start_that_compacts_the_log_keeps_the_time)
+{
+    open_cluster(CLUSTER_VERSION_MAX);
+    for (int i = 0; i < 20; i++) {
+        (void)set_batch();
+    }
+    const hlc_time time = repair_from_fast_clock(SKEW_MS);
+    const raft_index released = replica_at(2)->released;
+    world_crash(&world, 2, 0);
+    log_memory_max = 32768;
+    root_start(&world, 2);
+    log_memory_max = 0;
+    REQUIRE(replica_at(2)->first > released + 1);
+    EXPECT(replica_at(2)->knows_newest && replica_at(2)->newest == time);
     loose_close();
 }
 
