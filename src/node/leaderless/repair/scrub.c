@@ -307,13 +307,13 @@ static void resolve_difference(struct scrub *step, struct outcome *outcome)
         opinion->is_wrong |=
             is_split ? replica->checks.leads : opinion->hash != step->opinions[right].hash;
     }
-    if (is_split || own->hash == step->opinions[right].hash) {
+    if (is_split) {
         return;
     }
-    if (repair_key(replica, own, &step->opinions[right])) {
-        outcome->repaired++;
-    } else {
-        replica->checks.is_open = true;
+    /* Another round follows, because a peer may miss the message, or the key may have changed. */
+    replica->checks.is_open = true;
+    if (own->hash != step->opinions[right].hash) {
+        outcome->repaired += repair_key(replica, own, &step->opinions[right]);
     }
 }
 
@@ -513,6 +513,12 @@ void scrub_note_stale_index(struct leaderless_replica *replica, size_t count)
               replica->group, count);
     replica->checks.is_open = true;
     scrub_schedule(replica);
+}
+
+bool scrub_may_repair(const struct leaderless_replica *replica)
+{
+    const struct scrub *step = replica->shards->scrubs.step;
+    return step != NULL && step->replica == replica && step->is_second;
 }
 
 /* A peer has found that this replica differs in the slice at `place`. The replica goes there at

@@ -65,6 +65,9 @@ void scrub_follow_map(struct leaderless_replica *replica);
 /* Reports that `count` rows of the expiry index did not match their keys and were removed.
  * Schedules a whole round, because the keys may be damaged. */
 void scrub_note_stale_index(struct leaderless_replica *replica, size_t count);
+/* Whether a repair may follow from answers that are under way. They may predate a deletion, so the
+ * replica must keep its tombstones meanwhile. */
+bool scrub_may_repair(const struct leaderless_replica *replica);
 void scrubs_turn(struct leaderless_shards *shards);
 uint64_t scrubs_deadline(const struct leaderless_shards *shards);
 /* Cancels all scrubbing work of a replica that is being freed. */

@@ -291,8 +291,8 @@ void leaderless_shards_report(struct leaderless_shards *shards)
                                      .limit = PURGE_MAX,
                                      .tell = leaderless_feed_note_purged,
                                      .context = replica};
-        const int err =
-            transfer_has_pending_pages(replica) ? Q_OK : stored_purge(&replica->machine, &purge);
+        const bool keeps_all = transfer_has_pending_pages(replica) || scrub_may_repair(replica);
+        const int err = keeps_all ? Q_OK : stored_purge(&replica->machine, &purge);
         if (err != Q_OK) {
             node_fail_storage(shards->ctx, err, "purging deleted keys from db/ failed");
             return;

@@ -1,5 +1,7 @@
 /* Replicas of a leaderless shard compare what they hold: damage that nothing shows is found and set
  * right, and nothing else is touched. */
+#include "base/os/heap.h"
+#include "core/leaderless/message.h"
 #include "db/machine/keys.h"
 #include "harness/cluster_maps.h"
 #include "harness/node_inside.h"
@@ -13,11 +15,14 @@
 #define EVERY_MS    100
 #define PATIENCE_MS 20000
 #define KEYS        600 /* More than one slice. */
+#define RECORDS_MAX 16
 
 static struct world world;
 static struct answer answer;
 static keyspace_id loose;
 static int questions; /* Messages while no keyspace but this one is there. */
+static int matches;   /* Frames that a judge has looked for. */
+static struct world_message *held;
 
 static struct node *node_at(node_id at)
 {
@@ -214,6 +219,83 @@ TEST(a_repair_does_not_undo_a_write)
         root_run_for(&world, 40);
         EXPECT(holds(leader, "k", "new"));
     }
+    close_world();
+}
+
+static bool carries(const struct world_message *sent, enum leaderless_message_kind kind, bool asks)
+{
+    if (world_message_type(sent) != PEER_LEADERLESS) {
+        return false;
+    }
+    struct reader r = reader_of(bytes_of(sent->body, sent->size));
+    (void)read_bytes(&r, PEER_HEADER_SIZE + 8);
+    while (reader_left(&r) > 0) {
+        struct origin_operation records[RECORDS_MAX];
+        struct leaderless_message message;
+        const size_t size = read_u32(&r);
+        (void)read_u32(&r);
+        REQUIRE(leaderless_message_decode(read_bytes(&r, size), &message, records, RECORDS_MAX) ==
+                Q_OK);
+        if (message.kind == kind && message.asks == asks) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static enum world_verdict drop_first_notice(struct world *of, const struct world_message *sent)
+{
+    (void)of;
+    return carries(sent, LEADERLESS_MSG_COMPARE, true) && ++matches == 1 ? WORLD_DROP : WORLD_PASS;
+}
+
+TEST(a_replica_that_misses_the_news_of_its_damage_is_told_again)
+{
+    open_world(3);
+    const node_id damaged = replica((shard() + 1) % 3);
+    set(1, "k", "right");
+    root_run_for(&world, 1000);
+    flip_bit(damaged, "k");
+    matches = 0;
+    world.judge = drop_first_notice;
+    compare();
+    EXPECT(matches > 0 && holds(damaged, "k", "right"));
+    close_world();
+}
+
+/* Two peers answer each of the two comparisons that precede a repair. */
+static enum world_verdict hold_last_answer(struct world *of, const struct world_message *sent)
+{
+    (void)of;
+    if (!carries(sent, LEADERLESS_MSG_COMPARED, false) || ++matches != 4) {
+        return WORLD_PASS;
+    }
+    held = heap_alloc_raw(sizeof *sent + sent->size);
+    memcpy(held, sent, sizeof *sent + sent->size);
+    return WORLD_DROP;
+}
+
+TEST(a_late_answer_does_not_restore_a_lost_key_after_its_deletion)
+{
+    open_world(3);
+    const node_id leader = replica(shard() % 3);
+    set(1, "k", "old");
+    root_run_for(&world, 1000);
+    write_row(leader, "k", ENGINE_DELETE, (struct bytes){0});
+    matches = 0;
+    world.judge = hold_last_answer;
+    set(leader, "other", "x");
+    for (int i = 0; i < PATIENCE_MS && held == NULL; i++) {
+        root_step(&world);
+    }
+    REQUIRE(held != NULL && run(replica((shard() + 1) % 3), OP_DEL, "k", "")->integer == 1);
+    root_run_for(&world, 700); /* The deletion becomes stable. */
+    world_post(&world, held, world.now_ms + 1);
+    root_run_for(&world, 20);
+    EXPECT(holds(leader, "k", NULL));
+    root_run_for(&world, 3000);
+    EXPECT(summary_of(leader).forgettable == 0);
+    heap_free(held);
     close_world();
 }
 
