@@ -231,7 +231,7 @@ def verdicts():
              "zadd": {"quorate": runs("ops_per_s", 100, 100, **short),
                       "replicated": runs("ops_per_s", 100, 100, **short)},
              "capacity": {"get-3": runs("capacity", 10), "get-12": runs("capacity", 29),
-                          "get-24": runs("capacity", 60)},
+                          "set-24": runs("capacity", 60), "set-control": runs("capacity", 80)},
              "set-setups": {"quorate": runs("ops_per_s", *[80] * 5),
                             "tls": runs("ops_per_s", *[40] * 5)},
              "compaction": {"quorate": {"runs": [work] * 4 + [{**work, "compaction_cpu_s": 1}]}},
@@ -241,10 +241,10 @@ def verdicts():
     judged = targets.judge({name: {"cells": each} for name, each in cells.items()})
     equal([(round(each["value"], 2), each["verdict"]) for each in judged if "value" in each],
           [(1.3, "not established"), (0.5, "(turns of 30 s : 5 s)"), (1, "met (turns of 5 s)"),
-           (2.9, "missed (only 1 of 2 rounds)"), (6, "not established (only 1 of 2 rounds)"),
+           (2.9, "(only 1 of 2 rounds)"), (0.75, "missed (only 1 of 2 rounds)"),
            (0.5, ""), (90, "(a compaction in only 1 of 5 turns)"), (0.1, "(only 1 of 5 rounds)"),
            (0.36, ""), (348, "")])
-    equal(sum(bool(each["goal"]) for each in targets.judge({})), 13)
+    equal(sum(bool(each["goal"]) for each in targets.judge({})), 10)
 
 
 @case("runs of one build are pooled, and a ratio uses only those that measured both sides")
@@ -296,7 +296,7 @@ def commits():
         page.publish(saved, path, report, folder, readme)
     equal(list(page.published(folder)), ["zadd", "sadd"])
     for part in ("| 0.10.0, first | ≥ 1 | met |", "| 0.10.0, second | ≥ 1 | met |",
-                 "| SET / three Valkeys |  |  |  |  | ≥ 1.3 | not measured"):
+                 "| SET / three Valkeys |  |  |  |  | ≥ 1 | not measured"):
         contains(report.read_text(), part)
     expect("0.9.0" not in path.read_text())
     contains(readme.read_text(), "| --- |\n| ZADD, pipeline 16 | 10 | 10 |\n\n")
@@ -307,6 +307,20 @@ def requests():
     intervals = [{"from_us": second * 10**6, "to_us": (second + 1) * 10**6,
                   "histogram": [[5, 60], [9, 40]]} for second in range(5)]
     equal(capacity.requests_between(intervals, 1.5, 3.25), 175)
+
+
+@case("the control of capacity gives each of its nodes an equal share of the slots")
+def control():
+    def cluster_slots(first_port):
+        return [[shard * 16384 // 12, (shard + 1) * 16384 // 12 - 1, [b"", first_port + shard % 3]]
+                for shard in range(12)]
+    with capacity.serving_slots() as server:
+        server.slot_map = capacity.striped_map([cluster_slots(3 * each) for each in range(8)])
+        runs = resp(server.server_address[1], "CLUSTER", "SLOTS")
+    equal([slot for first, last, _ in runs for slot in range(first, last + 1)], list(range(16384)))
+    for port in range(24):
+        share = sum(last + 1 - first for first, last, leader in runs if leader[1] == port) / 16384
+        expect(0.98 < 24 * share < 1.02, (port, share))
 
 
 @case("the soak accepts a warm-up, cycles and a spike, but no steady growth and no short run")

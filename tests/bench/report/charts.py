@@ -45,6 +45,9 @@ def draw_capacity(figure, saved):
             for nodes, cell in cells.items():
                 rounds = [each / unit for each in values(cell, name)]
                 axes.plot([nodes] * len(rounds), rounds, f"C{number}.")
+            if control := measured(saved, "capacity", f"{command}-{capacity.CONTROL}"):
+                axes.plot(capacity.NODES[-1], median(control, name) / unit, f"C{number}x",
+                          label=f"{command.upper()}, {capacity.CONTROL_TITLE}")
         axes.set(xlabel="nodes", xticks=capacity.NODES, title=title)
         axes.set_ylim(bottom=0)
     figure.axes[0].legend()

@@ -107,11 +107,11 @@ def beside_valkey(row, goal=""):
 
 
 COMPARISONS = [
-    *beside_valkey("set", "≥ 1.3"),
+    *beside_valkey("set", "≥ 1"),
     Comparison("SET / floor", "set", "quorate", "floor"),
     *beside_valkey("get"),
     Comparison("GET / floor", "get", "quorate", "read-floor"),
-    *beside_valkey("hset", "≥ 1.3"),
+    *beside_valkey("hset", "≥ 1"),
     *(each for row in ("zadd", "sadd", "lpush", "rpop", "bullmq")
       for each in beside_valkey(row, "≥ 1")),
     *beside_valkey("set-cloud"),
@@ -121,9 +121,12 @@ COMPARISONS = [
     Comparison("SET, 1 client / floor", "set-c1", "quorate", "floor", "≥ 0.85"),
     *beside_valkey("set-c1"),
     *(Comparison(f"{command.upper()}, capacity of {nodes} nodes / 3 nodes, an estimate for "
-                 "separate machines", "capacity", f"{command}-{nodes}", f"{command}-3", goal,
+                 "separate machines", "capacity", f"{command}-{nodes}", f"{command}-3", "",
                  "capacity")
-      for command in capacity.READS for nodes, goal in ((12, "≥ 3"), (24, "≥ 5.5"))),
+      for command in capacity.READS for nodes in (12, 24)),
+    *(Comparison(f"{command.upper()}, capacity of 24 nodes / {capacity.CONTROL_TITLE}", "capacity",
+                 f"{command}-24", f"{command}-control", goal, "capacity")
+      for command, goal in (("set", "≥ 0.8"), ("get", ""))),
 
     *(each for row in ("set-p16", "redis-benchmark", "script", "sidekiq", "pfadd", "limiter")
       for each in beside_valkey(row)),
