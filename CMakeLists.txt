@@ -289,7 +289,7 @@ if(QUORATE_TESTS)
     get_filename_component(name ${source} NAME_WE)
     add_executable(${name} ${source})
     set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tools)
-    if(name MATCHES "^(loadgen|template_load|floor|delay_relay|object_tool)$")
+    if(name MATCHES "^(loadgen|(template|http|ring|client)_load|floor|delay_relay|object_tool)$")
       # They measure or use threads, so they go without the simulator's counting heap.
       target_link_libraries(${name} PRIVATE q_server)
     else()

@@ -48,6 +48,8 @@ import        rate and memory of import rdb, beside redis-cli --pipe
     tests/bench/import_rdb.py test-all quorate
 incremental   bytes that an incremental backup fetches and stores, and its memory
     tests/bench/incremental.py test-all quorate
+interfaces    CPU time of RESP, HTTP, dialects, libquorate and tools beside peers, worst gap first
+    tests/bench/interfaces.py bench quorate loadgen template_load http_load ring_load client_load
 keys          DBSIZE, INFO, KEYS and FLUSHDB in a large keyspace
     tests/bench/keys.py test-all quorate
 long-writes   waits of short writes while another database runs a long one

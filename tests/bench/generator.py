@@ -11,16 +11,20 @@ from harness import QUORATE, Process, expect
 
 TOOLS = pathlib.Path(QUORATE).parent / "tools"
 LOADGEN = TOOLS / "loadgen"
+OWN_PROGRAMS = {"http": "http_load", "ring": "ring_load", "client": "client_load"}  # By protocol.
 
 
 class Load:
     """A load under way, as a context. `flags` are those of `quorate bench`; with `commands`, a
-    request is that template of template_load.c. `login` has QUORATE_USER and QUORATE_PASSWORD."""
+    request is that template of template_load.c or http_load.c. `login` has QUORATE_USER and
+    QUORATE_PASSWORD."""
 
     def __init__(self, ports, protocol="resp", commands=None, login=None, **flags):
         words = [f"--{name.replace('_', '-')}={'true' if value is True else value}"
                  for name, value in flags.items()]
         program = [TOOLS / "template_load", commands] if commands else [LOADGEN, protocol]
+        if protocol in OWN_PROGRAMS:
+            program = [TOOLS / OWN_PROGRAMS[protocol], *filter(None, [commands])]
         nodes = ",".join(f"127.0.0.1:{port}" for port in ports)
         self.directory = pathlib.Path(tempfile.mkdtemp(prefix="quorate-load-"))
         self.process = Process([*program, "--nodes", nodes, "-o", "json", *words], self.directory,

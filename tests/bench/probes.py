@@ -94,6 +94,11 @@ def write_calls(pid):
     return _field(f"{pid}/task/{pid}/io", "syscw")
 
 
+def written_bytes(pid):
+    """To disks, by all threads and by the children that have ended."""
+    return _field(f"{pid}/io", "write_bytes")
+
+
 def disk_bytes(directory):
     return sum(path.stat().st_blocks * 512 for path in directory.rglob("*"))
 

@@ -17,6 +17,7 @@ from harness import (QUORATE, ROOT, Process, Resp, Serve, case, contains, encode
                      free_base_port, main, need, new_directory, resp, run, wait_until)
 
 sys.path.insert(0, str(ROOT / "tests" / "bench"))
+import interfaces  # noqa: E402
 import levelling  # noqa: E402
 from generator import TOOLS, Load, run_load  # noqa: E402
 from report import (background, capacity, loads, page, results, rows, systems,  # noqa: E402
@@ -323,6 +324,48 @@ def control():
         expect(0.98 < 24 * share < 1.02, (port, share))
 
 
+@case("gaps between interfaces are ratios of summed costs, and the worst comes first")
+def gaps():
+    def cell(title, *turns):
+        return {"title": title, "runs": [{"cpu_s": [cpu_s / 2] * 2, "all_operations": count,
+                                          "client_cpu_s": 1, "written_bytes": 0}
+                                         for cpu_s, count in turns]}
+    cells = {"raft": cell("peer", (1, 10**6), (1, 10**6)),
+             "one": cell("a", (1, 10**6), (1, 600000)),
+             "causal": cell("b", (1, 10**6), (5, 10**6)), "all": {"title": "c", "failed": "why"}}
+    saved = {"set-p16-many": {"title": "SET", "figure": "cpu", "cells": cells},
+             "client": {"title": "GET", "figure": "cpu with client",
+                        "cells": {name: cells[name] for name in ("raft", "causal")}}}
+    equal(interfaces.gaps_table(saved).splitlines()[2:],
+          ["| SET | c / peer | failed: why |  |  |",
+           "| SET | b / peer | 3 : 1 | **3.00** | 1.00 5.00 |",
+           "| GET | b / peer | 4 : 2 | **2.00** | 1.00 3.00 |",
+           "| SET | a / peer | 1.25 : 1 | **1.25** | 1.00 1.67 |"])
+    equal([line.split(" | ")[-1] for line in interfaces.targets_table(saved).splitlines()[2:6]],
+          ["not established |", "missed |", "not measured: not run |",
+           "not measured: the peer's count is 0 |"])
+
+
+@case("the HTTP generator fills each key, passes causal metadata on, and counts what failed")
+def http_load():
+    def load(template, tolerance=0, **flags):
+        return run_load([node.http(1)], "http", tolerance, commands=template, clients=2, keys=20,
+                        fill=True, **flags)
+    with systems.Quorate(1, 20) as node:
+        node.leader()
+        equal(load("GET /v1/default/k{number}", tolerance=1)["misses"], 20)
+        load("PUT /v1/default/k{number}\n\n{value}", pipeline=3, value_size=200000)
+        equal(resp(node.resp(1), "STRLEN", "k0000000019"), 200000)
+        equal(load("GET /v1/default/k{number}", pipeline=3)["all_operations"], 20)
+        resp(node.resp(1), "SET", "token-", '{"causal_payload":"seen"}')
+        equal(load("GET /v1/default/token-{past}", tolerance=1)["misses"], 18)
+        batch = "POST /v1/default\nContent-Type: application/json\n\n"
+        for template in "GET /v1/default/k?level=no", batch + '[{"op":"get","key":"none"}]':
+            with Load([node.http(1)], "http", template, keys=20, fill=True) as failing:
+                equal(failing.process.wait(60), 1)
+                equal(json.loads(failing.process.stdout())["errors"], 20)
+
+
 @case("the soak accepts a warm-up, cycles and a spike, but no steady growth and no short run")
 def soak_rule():
     def passes(shape, count=720):
@@ -380,6 +423,17 @@ def memory_rows():
                              env={"QUORATE_BIN": QUORATE})
         equal(code, 0, err)
         equal(out.count("\n| ") - 2 * out.count("\n| ---") - out.count("\n|---"), line_count, out)
+
+
+@case("every part of the benchmark of interfaces runs", long_only=True)
+def interface_rows():
+    need("valkey-server")
+    need("kvrocks")
+    code, out, err = run([ROOT / "tests/bench/interfaces.py", "--size", "short", "--keys", 2000,
+                          "--shapes", "many", "--rounds", 1, "--out", new_directory(), "--data",
+                          new_directory()], limit_s=600, env={"QUORATE_BIN": QUORATE})
+    equal(code, 0, err)
+    equal(out.partition("| interface / peer |")[2].count("**") // 2, 57, out)
 
 
 main()

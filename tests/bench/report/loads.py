@@ -33,15 +33,19 @@ def generator(tolerance=TOLERANCE, **flags):
     return load
 
 
+def batches(template, size, **flags):
+    """Each request is the template, and counts as `size` operations."""
+    def load(system, ports, seconds):
+        figures = generator(commands=template, **flags)(system, ports, seconds)
+        return {**figures, **{name: figures[name] * size
+                              for name in ("ops_per_s", "operations", "all_operations")}}
+    return load
+
+
 def confirmed(commands, pipeline=1, **flags):
     """Valkey's clients follow each pipeline with WAITAOF: the primary and one replica have then
     synced it, as a majority has for Quorate. Counts the commands before it."""
-    def load(system, ports, seconds):
-        template = ";".join([commands] * pipeline + ["WAITAOF 1 1 0"])
-        figures = generator(commands=template, **flags)(system, ports, seconds)
-        return {**figures, **{name: figures[name] * pipeline
-                              for name in ("ops_per_s", "operations", "all_operations")}}
-    return load
+    return batches(";".join([commands] * pipeline + ["WAITAOF 1 1 0"]), pipeline, **flags)
 
 
 def long_pipeline(commands):

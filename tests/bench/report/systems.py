@@ -226,9 +226,11 @@ class Quorate(System):
     """With default settings, unless `shards` or `options` say otherwise."""
     has_users = True
 
-    def __init__(self, nodes, *data, shards=None, options=(), leaderless=False, latencies=LOCAL):
+    def __init__(self, nodes, *data, shards=None, options=(), leaderless=False,
+                 leaderless_shards=None, latencies=LOCAL):
         super().__init__(nodes + 1, *data, latencies=latencies)  # Ports for one that joins.
         self.nodes, self.shards, self.keyspace = nodes, shards or 1, int(leaderless)
+        self.leaderless_shards = leaderless_shards or self.shards
         self.options = [*(["--shards", shards] if shards else [DEFAULT_SHARDS]), *options]
 
     def cluster(self):
@@ -246,8 +248,8 @@ class Quorate(System):
         super().start_all()
         if self.keyspace:
             code, _, err = run([QUORATE, "keyspace", "create", "loose", "--engine", "leaderless",
-                                "--rf", 3, "--shards", self.shards, "--number", self.keyspace,
-                                "--http", f"127.0.0.1:{self.http(1)}"])
+                                "--rf", 3, "--shards", self.leaderless_shards,
+                                "--number", self.keyspace, "--http", f"127.0.0.1:{self.http(1)}"])
             expect(code == 0, err)
             wait_until(self.has_all_copies, 30, "the leaderless keyspace is on every node")
 
@@ -265,6 +267,18 @@ class Quorate(System):
         shards = json.loads(self.get(1, "/v1/cluster")[1])["shards"]
         return self.leaders() == [shard["replicas"][0] for shard in shards
                                   if shard["keyspace"] == "default"]
+
+    def set_level(self, level):
+        """Of the keyspace under load. Naming a level in each request would cost CPU time."""
+        def has_level(node):
+            return any((each["name"], each["level"]) == (name, level)
+                       for each in json.loads(self.get(node, "/v1/cluster")[1])["keyspaces"])
+        name = "loose" if self.keyspace else "default"
+        status, _, body = http_get(self.http(1), f"/v1/cluster/keyspaces/{name}", "PATCH",
+                                   {"Content-Type": "application/json"},
+                                   json.dumps({"level": level}))
+        expect(status == 200, body)
+        wait_until(lambda: all(map(has_level, self.processes)), 60, "every node has the level")
 
     def has_all_copies(self):
         with Resp(self.resp(1)) as connection:

@@ -101,6 +101,7 @@ def counted_load(system, load, at, seconds, is_sustained):
     pids = [pid for node, pid in sorted(system.pids().items(), key=lambda p: p[0] != leader)]
     counters, helper_cpu = system.counters(), system.helper_cpu_seconds()
     cpu = [probes.cpu_seconds(pid) for pid in pids]
+    written = sum(map(probes.written_bytes, pids))
     began, machine_cpu = probes.now(), probes.machine_cpu_seconds()
     loop_cpu = probes.main_thread_seconds(pids[0])
     stolen = probes.stolen_seconds()
@@ -123,6 +124,7 @@ def counted_load(system, load, at, seconds, is_sustained):
     return {**run, **counted, "cpu_s": cpu, "client_cpu_s": round(client_cpu, 4),
             "loop_cpu_s": round(loop_cpu, 2),
             "cpu_us": round(1e6 * sum(cpu) / run["all_operations"], 3),
+            "written_bytes": sum(map(probes.written_bytes, pids)) - written,
             "other_cpus": round(max(0, others) / (probes.now() - began), 2),
             "resident_bytes": max(map(probes.resident_bytes, pids))}
 
@@ -213,10 +215,10 @@ class Row:
 target_row = functools.partial(Row, rounds_max=TARGET_ROUNDS)
 
 
-def measure_rows(rows, options):
+def measure_rows(rows, options, pool_kind=Pool):
     """Yields (name, cells). A system runs from the first row that needs it to the last."""
     names = list(rows)
-    with Pool() as pool:
+    with pool_kind() as pool:
         for place, name in enumerate(names):
             pool.keep_only(rows[later].pool_key(entry, options)
                            for later in names[place:] for entry in rows[later].entries)
