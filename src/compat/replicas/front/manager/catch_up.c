@@ -18,6 +18,7 @@
 struct statuses {
     json_t *of[NODES_MAX];
     uint64_t since; /* up_to_date_now, before they were fetched. */
+    bool is_old;    /* The nodes may have received more before they stopped. */
 };
 
 static void release_statuses(struct statuses *statuses)
@@ -126,8 +127,10 @@ static bool compare(struct replicas *replicas,
                     const struct statuses *now,
                     const struct statuses *goal)
 {
-    struct replicas_coverage blank = {.since = goal->since,
-                                      .with_data = replicas_places_with_data(replicas)};
+    /* An old page shows what a member had, but not that a replica has all that is on any disk. */
+    struct replicas_coverage blank = {
+        .since = goal->since,
+        .with_data = goal->is_old ? UINT32_MAX : replicas_places_with_data(replicas)};
     struct replicas_coverage *coverages = NULL;
     size_t count = 0;
     bool have_reached = true;
@@ -160,6 +163,22 @@ static bool compare(struct replicas *replicas,
     return have_reached;
 }
 
+/* Keeps the pages of `now`, and compares them with the last page of each node that does not serve.
+ * It may have stopped just after a move had copied its keys. */
+static void compare_with_stopped(struct replicas *replicas, const struct statuses *now)
+{
+    for (size_t i = 0; i < replicas->count; i++) {
+        const struct replicas_page last =
+            up_to_date_last_page(replicas, i, (struct replicas_page){now->of[i], now->since});
+        struct statuses goal = {.since = last.since, .is_old = true};
+        goal.of[i] = last.status;
+        if (now->of[i] == NULL && last.status != NULL) {
+            (void)compare(replicas, now, &goal); /* Nobody waits for a stopped node. */
+        }
+        release_statuses(&goal);
+    }
+}
+
 bool replicas_catch_up(struct replicas *replicas, uint32_t required, uint64_t until_ms)
 {
     struct statuses goal = {0};
@@ -168,6 +187,7 @@ bool replicas_catch_up(struct replicas *replicas, uint32_t required, uint64_t un
     for (;;) {
         struct statuses now = {0};
         const bool is_fetched = fetch_statuses(replicas, required, &now);
+        compare_with_stopped(replicas, &now);
         is_done = is_fetched && (compare(replicas, &now, &now) ||
                                  (renew_at_ms != 0 && compare(replicas, &now, &goal)));
         if (is_fetched && replicas_now_ms(replicas) >= renew_at_ms) {

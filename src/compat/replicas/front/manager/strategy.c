@@ -37,11 +37,13 @@ _Static_assert(REPLICAS_KEYSPACE_NUMBER == 1, "CREATE says so, too");
 
 /* ---- changes of the map ---- */
 
-static bool may_wait(const struct replicas *replicas, uint64_t until_ms)
+/* Pauses while replicas move, and notes what the nodes have, in case an old replica stops. */
+static bool may_wait(struct replicas *replicas, uint64_t until_ms)
 {
     if (replicas->is_stopping || replicas_now_ms(replicas) >= until_ms) {
         return false;
     }
+    (void)replicas_catch_up(replicas, 0, 0); /* The caller has its own condition. */
     replicas_sleep(replicas, PAUSE_MS);
     return true;
 }

@@ -140,6 +140,9 @@ void up_to_date_save(struct replicas *replicas)
 
 void up_to_date_deinit(struct replicas *replicas)
 {
+    for (size_t i = 0; i < NODES_MAX; i++) {
+        json_decref(replicas->up_to_date.last_pages[i].status);
+    }
     heap_free(replicas->up_to_date.shards);
     replicas->up_to_date = (struct replicas_up_to_date){0};
 }
@@ -216,6 +219,21 @@ uint64_t up_to_date_now(struct replicas *replicas)
     const uint64_t now = replicas->up_to_date.clock;
     replicas_unlock(replicas, REPLICAS_LOCK_UP_TO_DATE);
     return now;
+}
+
+struct replicas_page up_to_date_last_page(struct replicas *replicas,
+                                          size_t place,
+                                          struct replicas_page page)
+{
+    replicas_lock(replicas, REPLICAS_LOCK_UP_TO_DATE);
+    struct replicas_page *last = &replicas->up_to_date.last_pages[place];
+    if (page.status != NULL && page.since >= last->since) {
+        json_decref(last->status);
+        *last = (struct replicas_page){json_incref(page.status), page.since};
+    }
+    page = (struct replicas_page){json_incref(last->status), last->since};
+    replicas_unlock(replicas, REPLICAS_LOCK_UP_TO_DATE);
+    return page;
 }
 
 void up_to_date_admit(struct replicas *replicas,

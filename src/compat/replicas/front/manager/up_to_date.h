@@ -5,8 +5,9 @@
  *
  * Each shard's keys are hashed into buckets, and each bucket has a set of nodes. A write shrinks
  * its set to the nodes that were seen to store it, and the set is on disk before the client gets an
- * answer. A replica joins the set once its version vector covers that of a member. While all nodes
- * run, no set changes, and nothing is stored.
+ * answer. A replica joins the set once its version vector covers that of a member, or the last one
+ * that a member showed before it stopped, unless the replica has missed a write since. While all
+ * nodes run, no set changes, and nothing is stored.
  *
  * A node that loses its directory leaves all sets. An empty set means that nothing is known, as in
  * a directory of an earlier release. A replica must then cover every node that has data.
@@ -21,12 +22,21 @@
 #include "base/bytes.h"
 #include "base/limits.h"
 
+#include <jansson.h>
+
 struct replicas;
+
+/* A node's /status page, and up_to_date_now before it was asked for. */
+struct replicas_page {
+    json_t *status; /* Owned; may be NULL. */
+    uint64_t since;
+};
 
 /* All zero at first. Private, and under REPLICAS_LOCK_UP_TO_DATE. */
 struct replicas_up_to_date {
     struct replicas_shard *shards; /* Owned. */
     size_t shard_count;
+    struct replicas_page last_pages[NODES_MAX];
     uint64_t clock; /* Counts events. */
     bool is_unsaved;
 };
@@ -66,6 +76,11 @@ bool up_to_date_shrink(struct replicas *replicas, struct replicas_bucket name, u
 /* Takes a node without data out of all sets. Returns false if that cannot be stored. */
 bool up_to_date_remove(struct replicas *replicas, size_t place);
 uint64_t up_to_date_now(struct replicas *replicas);
+/* Keeps a reference to `page` unless it is NULL or outdated, and returns the node's newest page.
+ * The caller owns the result. */
+struct replicas_page up_to_date_last_page(struct replicas *replicas,
+                                          size_t place,
+                                          struct replicas_page page);
 /* Adds the replicas that have caught up to the sets of these shards. */
 void up_to_date_admit(struct replicas *replicas,
                       const struct replicas_coverage *shards,
