@@ -215,7 +215,7 @@ int change_target(struct change *change)
 
 /* Returns the nodes that stay abandoned after a placement. A leaderless replica may have writes
  * that no other has, so a leaving replica stays listed until a second PLACED report confirms that
- * it has handed them over. */
+ * it has handed them over. A marked one is dropped at once, and awaited. */
 static struct cluster_members who_must_drain(const struct change *change,
                                              const struct cluster_shard *shard)
 {
@@ -229,6 +229,7 @@ static struct cluster_members who_must_drain(const struct change *change,
         for (size_t j = 0; j < from[i]->count; j++) {
             const node_id id = from[i]->nodes[j];
             if (!cluster_members_have(&shard->target, id) && !cluster_members_have(&left, id) &&
+                !cluster_members_have(&change->command->marked, id) &&
                 left.count < CLUSTER_REPLICAS_MAX) {
                 left.nodes[left.count++] = id;
             }
@@ -259,14 +260,15 @@ int change_placed(struct change *change)
     }
     shard->changed = change_begin(change, shard->group);
     shard->spans_zones = shard->spans_zones || begins_to_span;
-    const struct cluster_members drained = shard->abandoned;
+    const struct cluster_shard before = *shard;
     shard->abandoned = who_must_drain(change, shard);
     shard->replicas = shard->target;
     shard->guests = guests_after(change, shard);
     shard->epoch++;
-    for (size_t i = 0; i < drained.count; i++) {
-        if (cluster_members_have(&command->marked, drained.nodes[i])) {
-            cluster_map_await(change->map, drained.nodes[i]);
+    for (size_t i = 0; i < command->marked.count; i++) {
+        const node_id id = command->marked.nodes[i];
+        if (cluster_shard_names(&before, id) && !cluster_shard_names(shard, id)) {
+            cluster_map_await(change->map, id);
         }
     }
     if (!cluster_members_have(&shard->replicas, shard->master)) {
@@ -274,7 +276,9 @@ int change_placed(struct change *change)
     }
     const struct cluster_keyspace *successor = cluster_map_successor(change->map, shard->keyspace);
     if (successor != NULL) {
-        successor_note_drained(change->map, successor, &drained);
+        const bool is_drain = cluster_members_same(&before.replicas, &before.target);
+        successor_note_drained(change->map, successor,
+                               is_drain ? &before.abandoned : &command->marked);
         successor_advance(change->map, successor->id); /* A reshard may be waiting for this move. */
     }
     return Q_OK;

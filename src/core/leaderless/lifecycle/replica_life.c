@@ -6,9 +6,6 @@
 #include "base/check.h"
 #include "base/mark.h"
 
-/* A replica without a state sends no report, so a live leaver is awaited only this many ticks. */
-#define LEAVER_TICKS_MAX 20
-
 enum trigger { ON_ACTIVATE, ON_VECTOR, ON_LEAVE, TRIGGER_COUNT };
 
 /* The next phase. A trigger without an entry changes nothing. */
@@ -137,7 +134,7 @@ static uint32_t resync_sources(const struct replica_life *life, const struct lif
     for (size_t i = 0; i < view->holders.count; i++) {
         const struct holder *holder = &view->holders.members[i];
         const struct move_report *report = move_report_of(life, holder->node);
-        const bool is_empty = report != NULL && report->applied.count == 0;
+        const bool is_empty = report != NULL && report->is_done && report->applied.count == 0;
         const bool is_source = holder->is_now || holder->is_next || !is_empty;
         if (is_source && holder->node != view->core->self &&
             !has_resynced_with(life, holder->node)) {
@@ -190,9 +187,7 @@ static void restart_shard(struct replica_life *life,
         if (holder->node == self || life_view_is_lost(view, holder->node)) {
             continue;
         }
-        if (report == NULL && !holder->is_now && !holder->is_next &&
-            (!holder->is_live || life->move == NULL ||
-             life->move->leaver_ticks++ < LEAVER_TICKS_MAX)) {
+        if (report == NULL && !holder->is_now && !holder->is_next) {
             return;
         }
         if (report != NULL && report->applied.count > 0 &&
@@ -282,7 +277,8 @@ static void take_report(struct replica_life *life,
         return; /* The peer or this replica has no vector to compare. */
     }
     note_seal(life, from, report);
-    if (rollback_is_proven(&life->rollback, view, replica_life_has_state(life), from, report)) {
+    if (!(life->move != NULL && move_step_has_passed_over(life->move, view, from)) &&
+        rollback_is_proven(&life->rollback, view, replica_life_has_state(life), from, report)) {
         effects->is_rolled_back = true;
         return;
     }

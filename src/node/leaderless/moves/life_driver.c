@@ -109,13 +109,16 @@ static void placed_answered(struct map_change *change)
 
 /* Returns the leaving replicas that have not passed their writes on. */
 static struct cluster_members find_lost_origins(const struct move_step *step,
-                                                const struct cluster_shard *shard)
+                                                const struct life_view *view)
 {
+    const struct cluster_shard *shard = view->shard;
     struct cluster_members lost = {0};
-    for (size_t i = 0; i < shard->abandoned.count; i++) {
-        const node_id id = shard->abandoned.nodes[i];
+    for (size_t i = 0; i < view->holders.count && lost.count < CLUSTER_REPLICAS_MAX; i++) {
+        const node_id id = view->holders.members[i].node;
         const struct move_report *report = move_step_report_of(step, id);
-        if (report == NULL || !report->is_done) {
+        const bool drains = move_step_is_drain(shard) && !view->holders.members[i].is_now;
+        if (drains ? report == NULL || !report->is_done
+                   : move_step_has_passed_over(step, view, id)) {
             log_event(LOG_WARN, "lost_origin",
                       "shard=%u node=%u writes that only it had are missing until it returns",
                       shard->group, id);
@@ -136,11 +139,11 @@ static void propose_placed(struct leaderless_replica *replica, const struct life
         .group = shard->group,
         .epoch = shard->epoch,
         .members = shard->target,
+        .marked = find_lost_origins(&moving->step, view),
     };
+    command.has_marked = command.marked.count > 0 && view->awaits_lost;
     if (move_step_is_drain(shard)) {
         Q_MARK(LEADERLESS_DRAINED);
-        command.marked = find_lost_origins(&moving->step, shard);
-        command.has_marked = command.marked.count > 0 && view->awaits_lost;
     } else {
         Q_MARK(LEADERLESS_MOVED);
     }

@@ -59,12 +59,13 @@ static struct leaderless_message message_of(const struct node_context *ctx,
     return (struct leaderless_message){.kind = kind, .map_version = ctx->view.map->version};
 }
 
-/* Tells a peer that is draining this node's replica that there are no writes left to fetch. Such an
- * empty report is never answered, or two nodes would answer each other forever. */
-static void send_drained(struct leaderless_shards *shards, node_id to, group_id group)
+/* Reports that this node has no state. With `is_done` it tells a peer that is draining this node's
+ * replica that there are no writes left to fetch. That report is never answered, or two nodes would
+ * answer each other forever. */
+static void send_empty(struct leaderless_shards *shards, node_id to, group_id group, bool is_done)
 {
     struct leaderless_message message = message_of(shards->ctx, LEADERLESS_MSG_REPORT);
-    message.is_done = true;
+    message.is_done = is_done;
     (void)leaderless_send(shards, to, group, &message, 0);
 }
 
@@ -74,9 +75,13 @@ void leaderless_replica_report(struct leaderless_replica *replica, node_id to, b
     const bool is_saved = replica->drained_ticket <= wal_durable(replica->ctx->wal);
     const bool is_done = replica_life_is_done(&replica->life, &replica->core, is_wanted, is_saved);
     if (!leaderless_has_state(replica)) {
-        /* A vector would make the peer send streams, which this replica cannot accept yet. */
-        if (is_done) {
-            send_drained(replica->shards, to, replica->group);
+        /* A vector would make the peer send streams, which this replica cannot accept yet. A lost
+         * shard's restart awaits the leavers' reports, and one without a replica only answers. */
+        const struct cluster_shard *shard =
+            cluster_map_shard(replica->ctx->view.map, replica->group);
+        const bool has_leaver = !is_wanted || cluster_members_have(&shard->abandoned, to);
+        if (is_done || (has_leaver && node_has_version(replica->ctx, CLUSTER_VERSION_8))) {
+            send_empty(replica->shards, to, replica->group, is_done);
         }
         return;
     }
@@ -558,10 +563,11 @@ static bool take_message(struct leaderless_shards *shards,
     if (message.kind == LEADERLESS_MSG_STABLE) {
         take_stable(shards, from, &message);
     } else if (replica == NULL && message.kind == LEADERLESS_MSG_REPORT &&
-               message.applied.count > 0 && group_is_leaderless(shards->groups, group) &&
+               (message.applied.count > 0 || !message.is_done) &&
+               group_is_leaderless(shards->groups, group) &&
                !groups_wants_replica(shards->ctx, group) &&
                shards->drained_ticket <= wal_durable(shards->ctx->wal)) {
-        send_drained(shards, from, group);
+        send_empty(shards, from, group, true);
     } else if (replica != NULL && !leaderless_is_being_answered(shards, from, &message)) {
         take_for_replica(replica, from, &message, operations);
     }

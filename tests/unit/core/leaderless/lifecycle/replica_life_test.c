@@ -104,8 +104,10 @@ static struct life_effects restart_after_report(struct vector applied)
     move = (struct move_step){.version = 1};
     life.move = &move;
     const struct life_event idle = {.kind = LIFE_CAN_FETCH, .peer = NODE_NONE};
-    const struct life_effects waiting = step(idle);
-    REQUIRE(!waiting.logs_floor && waiting.fetch_from == NODE_NONE);
+    for (int i = 0; i < 100; i++) {
+        const struct life_effects waiting = step(idle);
+        REQUIRE(!waiting.logs_floor && waiting.fetch_from == NODE_NONE);
+    }
     const struct leaderless_message message = {.map_version = 1, .applied = applied};
     step((struct life_event){.kind = LIFE_REPORTED, .peer = 2, .report = &message});
     return step(idle);
@@ -119,16 +121,9 @@ TEST(a_lost_shard_restarts_from_a_leaving_replica_if_that_has_a_state)
     EXPECT(restart_after_report((struct vector){0}).is_data_lost);
 }
 
-TEST(a_lost_shard_restarts_although_replicas_without_a_state_send_no_report)
+TEST(a_lost_shard_restarts_although_new_replicas_without_a_state_send_no_report)
 {
     const struct life_event idle = {.kind = LIFE_CAN_FETCH, .peer = NODE_NONE};
-    (void)restart_after_report((struct vector){.count = 1, .entries = {{10, 1}}});
-    life.move->count = 0;
-    for (int i = 0; i < 100; i++) {
-        (void)step(idle);
-    }
-    EXPECT(life.phase == LIFE_ACTIVATING);
-
     (void)restart_after_report((struct vector){.count = 1, .entries = {{10, 1}}});
     life.move->count = 0;
     view.holders.members[1].is_next = true;

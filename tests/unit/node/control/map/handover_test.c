@@ -425,6 +425,111 @@ TEST(that_move_ends_if_the_operator_awaits_nobody)
     loose_close();
 }
 
+static const struct cluster_shard *shard_now(void)
+{
+    return cluster_map_shard(root_map(&world), loose_shard());
+}
+
+static void move_to(node_id id)
+{
+    const struct cluster_command command = root_target(&world, loose_shard(), &id, 1);
+    REQUIRE(root_change(&world, other, &command) == Q_OK);
+}
+
+static void give_up_lost(const struct world_place *place, struct node_options *options)
+{
+    tweak(place, options);
+    options->gives_up_lost = true;
+}
+
+/* Node 2, `other`, writes "k" as the only replica. The shard then moves to node 5, `leaver`, which
+ * is cut off. */
+static void strand_only_replica(void)
+{
+    loose_open_tweaked(5, 1, give_up_lost);
+    world.dials = true;
+    other = 2;
+    leaver = 5;
+    world.places[leaver].may_fail = true;
+    move_to(other);
+    loose_settle();
+    loose_set(other, LEVEL_ALL, "k", "earlier");
+    move_to(leaver);
+    loose_settle();
+    root_run_for(&world, 200);
+    REQUIRE(shard_now()->replicas.nodes[0] == leaver);
+    loose_cut_off(leaver, true);
+    root_run_for(&world, 3000);
+}
+
+static bool has_state(node_id id, group_id group)
+{
+    const struct leaderless_replica *replica = groups_leaderless(loose_node(id)->groups, group);
+    return replica != NULL && leaderless_has_state(replica);
+}
+
+static void restart_on_other(void)
+{
+    const group_id group = loose_shard();
+    move_to(other);
+    begin_removal(leaver);
+    for (int i = 0; i < PATIENCE_MS && !has_state(other, group); i++) {
+        root_step(&world);
+    }
+    REQUIRE(has_state(other, group));
+}
+
+/* The lost replica returns before the fill ends, or just after that. Returns whether "k" is back.
+ */
+static bool survives_return(bool is_in_fill)
+{
+    strand_only_replica();
+    restart_on_other();
+    for (int i = 0; i < PATIENCE_MS && !is_in_fill && shard_now()->replicas.nodes[0] != other;
+         i++) {
+        root_step(&world);
+    }
+    loose_cut_off(other, true);
+    world_cut(&world, other, leaver, false);
+    root_run_for(&world, 700);
+    loose_cut_off(other, false);
+    loose_cut_off(leaver, false);
+    for (int i = 0; i < PATIENCE_MS && loose_node(leaver)->ctx->failure == Q_OK; i++) {
+        root_step(&world);
+    }
+    REQUIRE(loose_node(leaver)->ctx->failure == Q_EGONE);
+    world_crash(&world, leaver, 0);
+    const bool survives = loose_holds(other, LEVEL_ALL, "k", "earlier");
+    loose_close();
+    return survives;
+}
+
+TEST(a_lost_replica_that_returns_in_the_fill_of_a_former_one_hands_over_its_writes)
+{
+    EXPECT(survives_return(true));
+}
+
+TEST(a_lost_replica_that_returns_after_the_fill_of_a_former_one_hands_over_its_writes)
+{
+    EXPECT(survives_return(false));
+}
+
+/* Node 3 begins a replica that it cannot fill, and node 4 misses its time in the target. */
+TEST(leavers_without_a_state_or_a_replica_do_not_block_the_restart_of_a_lost_shard)
+{
+    strand_only_replica();
+    move_to(3);
+    root_run_for(&world, 100);
+    loose_cut_off(4, true);
+    move_to(4);
+    move_to(other);
+    loose_cut_off(4, false);
+    loose_cut_off(leaver, true);
+    EXPECT(shard_now()->abandoned.count == 2);
+    restart_on_other();
+    loose_close();
+}
+
 /* The node's first news is that its removal was cancelled after it had lost its replica. */
 TEST(a_member_saves_a_dropped_replica_and_goes_on)
 {
