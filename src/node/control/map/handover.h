@@ -12,7 +12,7 @@
  *
  * If the map does not await the node, later deletions may be forgotten. The file is then *set
  * aside*: it is kept and reported, and is sent only if an operator renames it. So is a file whose
- * writes were taken, but do not become stable while the removed node holds a member's address.
+ * writes cannot be taken or become stable because the removed node holds a member's address.
  */
 #ifndef Q_NODE_CONTROL_MAP_HANDOVER_H
 #define Q_NODE_CONTROL_MAP_HANDOVER_H

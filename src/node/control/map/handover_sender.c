@@ -5,6 +5,7 @@
 #include "base/min_max.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
+#include "core/cluster/planner/last_replica.h"
 #include "node/context/context.h"
 #include "node/context/whole_file.h"
 #include "node/control/map/handover.h"
@@ -160,13 +161,29 @@ static void go_on(struct handover *handover,
     }
 }
 
-/* Whether this node only runs to send its files, at an address that the cluster keeps for another
- * data directory. No write may become stable until that one runs there. */
-static bool blocks_member(const struct control *control)
+/* Returns the member whose address this node holds only to send its files, or NULL. No write may
+ * become stable until that member runs there. */
+static const struct cluster_node *blocked_member(const struct control *control)
 {
-    return control->ctx->is_leaving &&
-           cluster_map_node_by_peer(control->metadata->last_map,
-                                    bytes_of_text(control->ctx->options.self)) != NULL;
+    return control->ctx->is_leaving
+               ? cluster_map_node_by_peer(control->metadata->last_map,
+                                          bytes_of_text(control->ctx->options.self))
+               : NULL;
+}
+
+/* Whether a leaderless shard has no replica that could take writes before that member runs. */
+static bool blocks_shard(const struct control *control)
+{
+    const struct cluster_map *map = control->metadata->last_map;
+    const struct cluster_node *member = blocked_member(control);
+    for (size_t i = 0; member != NULL && i < map->shard_count; i++) {
+        const struct node_set blocked = {.count = 1, .ids = {member->id}};
+        if (cluster_shard_is_leaderless(map, &map->shards[i]) &&
+            last_replica_survivors(map, &map->shards[i], &blocked) == 0) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static void take_answer(struct control *control, const struct handover_answer *answer)
@@ -176,8 +193,8 @@ static void take_answer(struct control *control, const struct handover_answer *a
         return;
     }
     handover->is_unanswered = false;
-    if (answer->verdict == HANDOVER_GO_ON && handover->is_at_end && blocks_member(control) &&
-        ++handover->retries > POLLS_MAX) {
+    if (answer->verdict == HANDOVER_GO_ON && handover->is_at_end &&
+        blocked_member(control) != NULL && ++handover->retries > POLLS_MAX) {
         finish_file(control, "members took its writes, but a replica needs this node's address");
         return;
     }
@@ -283,7 +300,11 @@ void handover_tick(struct control *control)
         return;
     }
     if (handover->is_at_end && handover->has_skipped) {
-        repeat_pass(handover, ctx->now_ms);
+        if (handover->pause_ms == PAUSE_MS_MAX && blocks_shard(control)) {
+            finish_file(control, "a shard that has no other replica needs this node's address");
+        } else {
+            repeat_pass(handover, ctx->now_ms);
+        }
         return;
     }
     handover->due_ms = ctx->now_ms + ANSWER_MS;

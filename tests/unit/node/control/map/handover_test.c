@@ -7,6 +7,8 @@
 #include "node/control/map/handover.h"
 #include "node/control/map/handover_file.h"
 #include "node/control/map/map_group.h"
+#include "node/control/map/private.h"
+#include "node/control/state.h"
 #include "node/leaderless/inspect/replica_status.h"
 #include "node/leaderless/private.h"
 
@@ -528,6 +530,48 @@ TEST(leavers_without_a_state_or_a_replica_do_not_block_the_restart_of_a_lost_sha
     EXPECT(shard_now()->abandoned.count == 2);
     restart_on_other();
     loose_close();
+}
+
+/* Returns whether the leaver stops while the shard is down. Its map gives its address to a member
+ * that has the shard's only replica, or none. */
+static bool frees_address(bool has_only_replica)
+{
+    begin(false);
+    for (node_id id = 1; id <= world.count; id++) {
+        loose_node(id)->ctx->options.removed_wait_ms = 100 * WAIT_MS;
+    }
+    remove_leaver();
+    root_run_for(&world, 2000);
+    const group_id group = loose_shard();
+    const struct cluster_members replicas = shard_now()->replicas;
+    struct node *node = loose_node(leaver);
+    loose_cut_off(leaver, false);
+    for (size_t i = 0; i < replicas.count; i++) {
+        world_cut(&world, leaver, replicas.nodes[i], true);
+    }
+    for (int i = 0; i < PATIENCE_MS && !node->ctx->is_leaving; i++) {
+        root_step(&world);
+    }
+    REQUIRE(node->ctx->is_leaving);
+    struct cluster_map *map = node->control->metadata->last_map;
+    struct cluster_node *member = &map->nodes[cluster_map_node(map, other) - map->nodes];
+    REQUIRE(cluster_address_set(&member->peer, bytes_of_text(node->ctx->options.self)) == Q_OK);
+    if (has_only_replica) {
+        map->shards[cluster_map_shard(map, group) - map->shards].replicas =
+            (struct cluster_members){1, {other}};
+    }
+    for (int i = 0; i < 4 * PATIENCE_MS && handover_is_pending(node->control); i++) {
+        root_step(&world);
+    }
+    const bool frees = files_of(leaver).aside_count == 1;
+    loose_close();
+    return frees;
+}
+
+TEST(writes_that_nobody_takes_are_set_aside_only_if_a_shard_needs_the_address)
+{
+    EXPECT(frees_address(true));
+    EXPECT(!frees_address(false));
 }
 
 /* The node's first news is that its removal was cancelled after it had lost its replica. */
