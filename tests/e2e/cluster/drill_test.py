@@ -23,6 +23,7 @@ from harness import (LONG, QUORATE, ROOT, Error, Process, Resp, Serve, case, con
 from helpers import django_package
 from helpers.archiver import Archiver
 from helpers.console_driver import Browser
+from helpers.doctor import expect_nothing_wrong
 from helpers.tls_harness import Authority, TlsResp, TlsServe, context
 
 SITES = {"east": (1, 2), "west": (3, 4)}
@@ -373,7 +374,8 @@ def end():
     poll(lambda: [archive["lag_ms"] < 10_000 for archive in
                   json.loads(sites.get(1, "/v1/cluster/archives")[1])["archives"]] == [True],
          "the cluster knows one archive, which is current")
-    poll(lambda: sites.tool(1, "doctor")[0] == 0, "the doctor finds nothing wrong")
+    poll(lambda: expect_nothing_wrong(sites.tool(1, "doctor", "-o", "json")[1]),
+         "the doctor finds nothing wrong")
     drill.archiver.stop()
     equal(len(drill.archiver.listing()["ranges"]), 3)
     with Serve(1) as target:

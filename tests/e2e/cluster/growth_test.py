@@ -6,7 +6,9 @@ import json
 import threading
 
 import e2e_path  # noqa: F401
-from harness import Error, Resp, case, contains, equal, expect, http_get, main, new_directory
+from harness import (QUORATE, Error, Resp, case, contains, equal, expect, http_get, main,
+                     new_directory, run)
+from helpers.doctor import expect_nothing_wrong
 from helpers.growing import Growing
 
 
@@ -24,7 +26,8 @@ def every_origin():
         names = ("default", "plain", "three", "loose", "db4")
         equal(cluster.factors(), {**dict.fromkeys(names, (1, 3)), "cache": (1, 1)})
         contains(cluster.tool("status"), "new nodes will get more replicas: default has 1 of 3, ")
-        contains(cluster.tool("doctor"), "Nothing is wrong")
+        expect_nothing_wrong(run([QUORATE, "doctor", "-o", "json", "--http",
+                                  f"127.0.0.1:{cluster.http(1)}"])[1])
         expect(b"\nquorate_shards_degraded 0\n" in http_get(cluster.http(1), "/metrics")[2])
 
         written = []

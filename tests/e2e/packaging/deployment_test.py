@@ -15,6 +15,7 @@ from harness import (QUORATE, ROOT, case, contains, expect, main, need, new_dire
                      wait_until)
 from helpers.container_host import Container
 from helpers.deployment_guide import HOSTS, follow_guide
+from helpers.doctor import expect_nothing_wrong
 from helpers.hosts import Network, do
 from helpers.pod import pod_environment
 
@@ -99,7 +100,8 @@ def check_and_back_up(containers, variables=()):
         return out
 
     wait_until(lambda: "3/3 nodes" in quorate("status"), SETTLE_S, "the cluster forms")
-    wait_until(lambda: quorate("doctor"), SETTLE_S, "doctor finds nothing wrong")
+    doctor = containers[0].command("doctor", "-o", "json", variables=variables)
+    wait_until(lambda: expect_nothing_wrong(run(doctor)[1]), SETTLE_S, "doctor finds nothing wrong")
     quorate("put", "greeting", "hello")
     contains(quorate("backup", "/var/lib/quorate/monday"), "is complete")
     contains(quorate("restore", "/var/lib/quorate/monday", "--verify-only"), "is a sound backup")
