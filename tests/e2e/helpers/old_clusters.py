@@ -1,10 +1,10 @@
 """Opens the clusters that earlier releases left behind: tests/fixtures/RELEASE/clusters."""
 import collections
 import concurrent.futures
+import io
 import json
 import re
 import signal
-import struct
 import sys
 import tarfile
 import threading
@@ -14,6 +14,7 @@ import zlib
 from harness import LONG, QUORATE, case, equal, expect, http_get, run, wait_until
 from helpers.released import FIXTURES, NEWEST
 from helpers.rocks_files import SPACE_KEY, Database
+from helpers.stored_tokens import read_token
 
 RELEASES = ("0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0")
 LIMIT_S = 120
@@ -193,19 +194,15 @@ def stored_groups(directory):
 
 def split_token(value):
     """Returns a leaderless row (docs/formats/storage.md) without its causal token, and the token's
-    floor and entries, or None. The last number of an entry is its time."""
+    floor and entries, or None."""
     flags_at = 14 + 8 * (value[1] & 1)
     if not value[flags_at] & 1:
         return value, None
     token_at = flags_at + 1 + 13 * bool(value[flags_at] & 2)
-    _, exact_count, others_count, _, floor, _ = struct.unpack_from("<BBBQQQ", value, token_at)
-    exact_at = token_at + 27
-    others_at = exact_at + 16 * exact_count
-    end = others_at + 12 * others_count
-    entries = [*struct.iter_unpack("<IIQ", value[exact_at:others_at]),
-               *struct.iter_unpack("<IQ", value[others_at:end])]
+    rest = io.BytesIO(value[token_at:])
+    token = read_token(rest)
     return (value[:flags_at] + bytes([value[flags_at] & ~1]) + value[flags_at + 1:token_at]
-            + value[end:]), (floor, entries)
+            + rest.read()), token
 
 
 def is_same_version(values):
