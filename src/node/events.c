@@ -132,6 +132,10 @@ static void entry_applied(
     struct node *node = owner;
     requests_applied(node->router, replica, index, term, reply_start);
     blocking_entry_applied(node->router, replica, index);
+    /* At its election, a leader may not have applied the entries that began a reshard. */
+    if (index == replica->raft.term_start_index && replica->resharding == NULL) {
+        resharding_schedule(node->control, replica);
+    }
 }
 
 static void batch_committed(void *owner, struct replica *replica)

@@ -377,6 +377,29 @@ TEST(leaders_may_go_away_at_any_step)
 }
 
 /* Keys that were in one shard may be parted under a command, which then crosses shards. */
+/* The new leaders learn of the reshard only from their logs, after their election. */
+TEST(shards_settle_after_a_power_cut_at_the_end_of_a_reshard)
+{
+    open_world(3);
+    const keyspace_id id = create(CLUSTER_PLACEMENT_MOD, 3);
+    fill(id);
+    ask_for(id, 4, (struct bytes){0});
+    wait_until_over(id);
+    for (node_id node = 1; node <= 3; node++) {
+        world_crash(&world, node, 0);
+    }
+    for (node_id node = 1; node <= 3; node++) {
+        root_start(&world, node);
+    }
+    world_run_for(&world, 5000);
+    const struct groups *groups = world.places[1].node->groups;
+    for (size_t i = 0; i < groups_replica_count(groups); i++) {
+        EXPECT(migration_is_settled(&groups_replica_at(groups, i)->machine.ownership));
+    }
+    look_at_all(id);
+    world_close(&world);
+}
+
 TEST(a_rename_that_meets_the_move_is_not_refused)
 {
     open_world(1);
