@@ -145,17 +145,21 @@ const struct cluster_user *certificate_find_rival(const struct directory *direct
     return NULL;
 }
 
+static void index_user(struct directory *directory, const struct user *user)
+{
+    const char *rest = user->has_certificates ? user->record.keys : "";
+    struct bytes name;
+    while (rules_take_certificate(&rest, &name)) {
+        ARRAY_RESERVE(directory->ties, directory->tie_count, directory->tie_capacity, 16);
+        directory->ties[directory->tie_count++] = (struct certificate_tie){name, user};
+    }
+}
+
 void certificate_index_users(struct directory *directory)
 {
     directory->tie_count = 0;
     for (size_t i = 0; i < directory->user_count; i++) {
-        const struct user *user = directory->users[i];
-        const char *rest = user->has_certificates ? user->record.keys : "";
-        struct bytes name;
-        while (rules_take_certificate(&rest, &name)) {
-            ARRAY_RESERVE(directory->ties, directory->tie_count, directory->tie_capacity, 16);
-            directory->ties[directory->tie_count++] = (struct certificate_tie){name, user};
-        }
+        index_user(directory, directory->users[i]);
     }
     if (directory->tie_count > 0) {
         qsort(directory->ties, directory->tie_count, sizeof *directory->ties, compare_ties);

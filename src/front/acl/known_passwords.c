@@ -1,5 +1,6 @@
 #include "front/acl/known_passwords.h"
 
+#include "base/check.h"
 #include "base/os/heap_array.h"
 #include "front/acl/directory.h"
 #include "front/peer_hash.h"
@@ -38,6 +39,7 @@ static void insert_entry(struct known_passwords *known, struct known_password en
 {
     if (known->count < ENTRIES_MAX) {
         ARRAY_RESERVE(known->entries, known->count, known->capacity, 16);
+        Q_CHECK(known->entries != NULL);
         ARRAY_INSERT(known->entries, known->count, place_of(known, &entry.hash), entry);
         known->has_news = true;
     }

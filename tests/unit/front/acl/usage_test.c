@@ -186,7 +186,7 @@ TEST(the_connections_of_a_user_share_its_rate_equally)
         struct session *apps[5];
         for (size_t i = 0; i < 5; i++) {
             apps[i] = log_in("app");
-            ping(apps[i], rates[k] * 2);
+            ping(apps[i], (size_t)rates[k] * 2);
             (void)take(apps[i], PONG);
         }
         pass(1000);

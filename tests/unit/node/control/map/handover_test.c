@@ -344,7 +344,7 @@ TEST(wall_clocks_that_step_forward_end_no_wait)
     remove_leaver();
     root_run_for(&world, 2000);
     for (node_id id = 1; id <= world.count; id++) {
-        world.places[id].wall_ahead_ms = 10 * WAIT_MS;
+        world.places[id].wall_ahead_ms = INT64_C(10) * WAIT_MS;
     }
     root_run_for(&world, 5000);
     EXPECT(root_map(&world)->awaited_count == 1);
@@ -362,7 +362,7 @@ TEST(a_sender_whose_wall_clock_steps_forward_keeps_offering_its_file)
         root_step(&world);
     }
     loose_cut_off(leaver, true);
-    world.places[leaver].wall_ahead_ms = 10 * WAIT_MS;
+    world.places[leaver].wall_ahead_ms = INT64_C(10) * WAIT_MS;
     root_run_for(&world, 2000);
     REQUIRE(files_of(leaver).sendable_count == 1);
     return_and_stop();

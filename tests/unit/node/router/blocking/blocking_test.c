@@ -697,6 +697,28 @@ TEST(a_pop_across_shards_loses_no_element_wherever_the_shards_stall)
     close_all();
 }
 
+/* Fills "b", and a little later "a". Returns whether both pushes came before the pop. */
+static bool pushes_precede_pop(uint64_t ms)
+{
+    const struct answer *waiter = block((node_id)(1 + ms % 3), "BLPOP a b 0");
+    world_run_for(&world, 100);
+    struct caller pusher = {.world = &world, .node = 1};
+    struct caller other = {.world = &world, .node = 1};
+    (void)caller_send(&pusher, "RPUSH b 1");
+    world_run_for(&world, ms / 3);
+    (void)caller_send(&other, "RPUSH a 2");
+    const struct answer *left = caller_send(&other, "LLEN b");
+    answer_wait(&world, left);
+    answer_wait(&world, waiter);
+    const bool precede = left->item.integer == 1;
+    REQUIRE(!precede || says(waiter, "a 2"));
+    REQUIRE(node_says(&world, 1, "DEL a b", "1"));
+    caller_close(&pusher);
+    caller_close(&other);
+    caller_close(&callers[--caller_count]);
+    return precede;
+}
+
 /* Both pushes precede the pop. On one server it could not take from "b" while "a" has an element.
  */
 TEST(a_pop_takes_from_its_first_key_if_that_was_filled_after_the_grant)
@@ -709,24 +731,7 @@ TEST(a_pop_takes_from_its_first_key_if_that_was_filled_after_the_grant)
         }
         size_t first_count = 0;
         for (uint64_t ms = 0; ms < 24; ms++) {
-            const struct answer *waiter = block((node_id)(1 + ms % 3), "BLPOP a b 0");
-            world_run_for(&world, 100);
-            struct caller pusher = {.world = &world, .node = 1};
-            struct caller other = {.world = &world, .node = 1};
-            (void)caller_send(&pusher, "RPUSH b 1");
-            world_run_for(&world, ms / 3);
-            (void)caller_send(&other, "RPUSH a 2");
-            const struct answer *left = caller_send(&other, "LLEN b");
-            answer_wait(&world, left);
-            answer_wait(&world, waiter);
-            if (left->item.integer == 1) {
-                EXPECT(says(waiter, "a 2"));
-                first_count++;
-            }
-            EXPECT(node_says(&world, 1, "DEL a b", "1"));
-            caller_close(&pusher);
-            caller_close(&other);
-            caller_close(&callers[--caller_count]);
+            first_count += pushes_precede_pop(ms);
         }
         EXPECT(first_count > 0);
         close_all();
