@@ -201,6 +201,7 @@ static void restart_shard(struct replica_life *life,
     } else {
         effects->logs_floor = advance_phase(life, ON_ACTIVATE);
         effects->is_data_lost = effects->logs_floor;
+        life->rollback.has_started_empty |= effects->is_data_lost;
     }
 }
 

@@ -21,8 +21,9 @@ bool rollback_is_proven(const struct rollback *baseline,
                         const struct leaderless_message *report)
 {
     /* After a shard has restarted empty, a leaving replica may still know writes of an earlier
-     * replica on this node. They say nothing about the directory. */
-    if (!baseline->is_recovered && cluster_members_have(&view->shard->abandoned, from)) {
+     * replica on this node, and pass them on. They say nothing about the directory. */
+    if (baseline->has_started_empty ||
+        (!baseline->is_recovered && cluster_members_have(&view->shard->abandoned, from))) {
         return false;
     }
     const struct leaderless_origin *own = leaderless_own(view->core);

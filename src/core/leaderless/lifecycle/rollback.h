@@ -15,6 +15,7 @@
 /* The replica's own leaderless_origin at startup. Zeroed: the log had no complete replica. */
 struct rollback {
     bool is_recovered;
+    bool has_started_empty; /* This process has restarted the lost shard without a state. */
     hlc_time accepted;
     hlc_time logged;
 };

@@ -88,6 +88,17 @@ TEST(a_shard_restarts_empty_only_if_all_replicas_are_lost_and_that_is_allowed)
     EXPECT(!step(idle).logs_floor);
 }
 
+TEST(writes_from_before_an_empty_restart_prove_no_rollback)
+{
+    begin(false);
+    shard.replicas = (struct cluster_members){1, {2}};
+    view.lost = 1U << 1;
+    view.gives_up_lost = true;
+    REQUIRE(step((struct life_event){.kind = LIFE_CAN_FETCH, .peer = NODE_NONE}).is_data_lost);
+    step((struct life_event){.kind = LIFE_VECTOR_ADOPTED});
+    EXPECT(!report(1, 11, 10).is_rolled_back);
+}
+
 /* Node 3 is the lost replica, and node 2 is leaving. */
 static struct life_effects restart_after_report(struct vector applied)
 {
