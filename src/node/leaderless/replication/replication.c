@@ -172,6 +172,11 @@ static void pace_resend(struct leaderless_replica *replica, struct leaderless_pe
 
 void leaderless_replica_push(struct leaderless_replica *replica, size_t place)
 {
+    /* Only the state says where the stream begins. An empty range from the time 0 would deny the
+     * writes of an earlier replica on this node. */
+    if (!leaderless_has_state(replica)) {
+        return;
+    }
     pace_resend(replica, &replica->core.peers[place]);
     const node_id to = replica->core.peers[place].node;
     const struct peer *peer = links_peer(replica->shards->links, to);

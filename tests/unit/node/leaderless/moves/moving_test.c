@@ -92,6 +92,49 @@ TEST(one_of_two_replicas_is_enough_to_move_and_the_other_drains_later)
     loose_close();
 }
 
+static const struct leaderless *core_at(node_id id)
+{
+    return &groups_route(loose_node(id)->groups, loose_shard())->leaderless->core;
+}
+
+/* Only nodes 1 and 2 exchange messages about leaderless shards. */
+static enum world_verdict keep_others_apart(struct world *unused,
+                                            const struct world_message *message)
+{
+    (void)unused;
+    const bool has_other = message->from > 2 || message->to > 2;
+    return has_other && world_message_type(message) == PEER_LEADERLESS ? WORLD_DROP : WORLD_PASS;
+}
+
+/* Node 2 leaves and comes back without a state. Node 1 has missed the write that it once took. */
+TEST(a_replica_without_a_state_does_not_deny_the_writes_of_its_predecessor)
+{
+    loose_open(4, 2, 1);
+    if (!comes_to_be_on(1, 2)) {
+        move_to((node_id[]){1, 2}, 2);
+    }
+    loose_settle();
+    world_crash(&world, 1, 0);
+    root_run_for(&world, 2000);
+    loose_set(2, LEVEL_ONE, "k", "value");
+    const struct dot write = {leaderless_own(core_at(2))->logged, 2};
+    move_to((node_id[]){3, 4}, 2);
+    REQUIRE(comes_to_be_on(3, 4));
+    root_run_for(&world, 500);
+    world.judge = keep_others_apart;
+    move_to((node_id[]){3, 2}, 2);
+    root_run_for(&world, 200);
+    REQUIRE(leaderless_own(core_at(2))->logged == 0);
+    root_start(&world, 1);
+    root_run_for(&world, 1000);
+    EXPECT(!vector_covers(&core_at(1)->applied, write));
+    world.judge = NULL;
+    move_to((node_id[]){1, 4}, 2);
+    loose_settle();
+    EXPECT(loose_holds(1, LEVEL_ONE, "k", "value"));
+    loose_close();
+}
+
 TEST(a_dead_node_in_the_target_does_not_block_reads_with_a_token)
 {
     struct token token = {0};
