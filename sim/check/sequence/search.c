@@ -23,7 +23,7 @@
 #include "sim/check/sequence/model.h"
 
 /* The search gives up after so many runs of the model. */
-#define RUNS_MAX 4000000
+#define RUNS_MAX 12000000
 /* The patience of the exhaustive search, and the least of a dive. */
 #define PATIENCE_RUNS      3000
 #define DIVE_PATIENCE_RUNS 100
