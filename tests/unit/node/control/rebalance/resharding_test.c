@@ -376,7 +376,6 @@ TEST(leaders_may_go_away_at_any_step)
     world_close(&world);
 }
 
-/* Keys that were in one shard may be parted under a command, which then crosses shards. */
 /* The new leaders learn of the reshard only from their logs, after their election. */
 TEST(shards_settle_after_a_power_cut_at_the_end_of_a_reshard)
 {
@@ -400,6 +399,7 @@ TEST(shards_settle_after_a_power_cut_at_the_end_of_a_reshard)
     world_close(&world);
 }
 
+/* Keys that were in one shard may be parted under a command, which then crosses shards. */
 TEST(a_rename_that_meets_the_move_is_not_refused)
 {
     open_world(1);
