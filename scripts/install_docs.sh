@@ -10,7 +10,7 @@ mkdir -p "${1:?usage: scripts/install_docs.sh DIRECTORY}/examples"
 target=$(realpath "$1")
 cd "$(dirname "$0")/.."
 
-cp -r docs/. ARCHITECTURE.md CHANGELOG.md SECURITY.md "$target"
+cp -r docs/. ARCHITECTURE.md CHANGELOG.md CHANGELOG-OLD.md SECURITY.md "$target"
 cp -rL examples/. packaging/helm packaging/*.{cfg,conf,env,json,service,sysusers,timer,yaml,yml} \
     "$target/examples"
 sed -i '/^PATH=.*build\/release/d' "$target"/examples/*/*.sh
@@ -23,6 +23,6 @@ find "$target" -name '*.md' -exec sed -i -E \
     -e 's#([` ])(packaging|examples)/#\1/usr/share/doc/quorate/examples/#g' \
     -e 's#\]\(docs/#](#g' \
     -e 's#\]\(\.\./\.\./(packaging|examples)/#](../examples/#g' \
-    -e 's#\]\(((\.\./)*)\.\./(ARCHITECTURE|CHANGELOG|SECURITY)\.md#](\1\3.md#g' \
+    -e 's#\]\(((\.\./)*)\.\./(ARCHITECTURE|CHANGELOG|CHANGELOG-OLD|SECURITY)\.md#](\1\3.md#g' \
     -e 's#\[([^][]*)\]\((\.\./\.\./|src/|CONTRIBUTING\.md)[^)]*\)#\1#g' \
     {} +

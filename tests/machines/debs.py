@@ -27,8 +27,8 @@ override_dh_auto_install:
 override_dh_builddeb:
 \tdh_builddeb -- -Znone
 """
-SOURCES = ("ARCHITECTURE.md", "CHANGELOG.md", "SECURITY.md", "docs", "examples", "packaging",
-           "scripts")
+SOURCES = ("ARCHITECTURE.md", "CHANGELOG.md", "CHANGELOG-OLD.md", "SECURITY.md", "docs",
+           "examples", "packaging", "scripts")
 
 
 def _build(program, version, tree, folder):
