@@ -203,6 +203,11 @@ void bulk_scan_set_urgency(struct bulk_scan *scan, unsigned urgency)
     scan->pace.urgency = urgency;
 }
 
+void bulk_scan_rest(struct bulk_scan *scan, uint64_t until_ms)
+{
+    scan->pace.free_at_us = max_u64(scan->pace.free_at_us, until_ms * 1000);
+}
+
 void bulk_scan_reserve(struct bulk_scan *scan, uint64_t size)
 {
     scan->all->reserved = scan->all->reserved - scan->reserved + size;

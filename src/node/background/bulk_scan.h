@@ -52,6 +52,8 @@ void bulk_scan_request(struct bulk_scan *scan, uint32_t wait_ms);
  * it to return, so the job must discard the state that `read` works on. */
 void bulk_scan_cancel(struct bulk_scan *scan);
 void bulk_scan_set_urgency(struct bulk_scan *scan, unsigned urgency);
+/* Makes the next slice due no earlier than `until_ms`. */
+void bulk_scan_rest(struct bulk_scan *scan, uint64_t until_ms);
 /* Reports to the memory ledger that the job keeps `size` bytes between its slices, until the next
  * call or bulk_scan_free. */
 void bulk_scan_reserve(struct bulk_scan *scan, uint64_t size);

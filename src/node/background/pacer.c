@@ -21,6 +21,10 @@
 /* The share of the event loop for applying the pages of a state transfer while the node serves
  * clients. */
 #define INTAKE_CPU_PERCENT 33
+/* Beside clients, a version in a state transfer counts as at least this many bytes of
+ * `background-rate`. A page that is late makes up for at most TRANSFER_LATE_MS_MAX. */
+#define TRANSFER_VERSION_SIZE 1024
+#define TRANSFER_LATE_MS_MAX  16
 /* The smallest steps of a reshard are between STEP_GAP_MS_MIN and STEP_GAP_MS_MAX apart. A low
  * `reshard-pace` raises the maximum, assuming that a step takes STEP_CPU_MS. For larger steps the
  * maximum grows in proportion. The maximum leaves time for the flushes and compactions that the
@@ -214,6 +218,14 @@ unsigned pacer_refill_urgency(const struct pacer *pacer, uint64_t logged_at_star
 {
     const uint64_t logged = wal_appended(pacer->ctx->wal) - logged_at_start;
     return logged > pacer->ctx->options.log_keep_bytes ? PACE_URGENCY_MAX : 0;
+}
+
+size_t pacer_transfer_step(const struct pacer *pacer, uint64_t waited_ms)
+{
+    const uint64_t rate = pacer->ctx->options.background_rate;
+    const uint64_t step_ms = min_u64(max_u64(waited_ms, TRANSFER_STEP_MS), TRANSFER_LATE_MS_MAX);
+    return rate > 0 && has_clients(pacer) ? rate / TRANSFER_VERSION_SIZE * step_ms / 1000
+                                          : SIZE_MAX;
 }
 
 uint64_t pacer_begin_intake(const struct pacer *pacer)

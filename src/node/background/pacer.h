@@ -78,8 +78,14 @@ void pacer_charge(struct pacer *pacer, struct pace *pace, struct slice_cost cost
  * would make every replica keep a long log. */
 unsigned pacer_refill_urgency(const struct pacer *pacer, uint64_t logged_at_start);
 
-/* ---- the receiver of a state transfer, which applies its pages in the event loop ---- */
+/* ---- state transfers, whose receiver logs and applies each version in the event loop ---- */
 
+/* Beside clients, pages of small versions are this far apart. */
+#define TRANSFER_STEP_MS 4
+
+/* Returns the most stored versions for a page that begins `waited_ms` after the last one; SIZE_MAX
+ * while the node has no clients. */
+size_t pacer_transfer_step(const struct pacer *pacer, uint64_t waited_ms);
 /* Call before applying a part of a page, and pass the result to pacer_charge_intake afterwards. */
 uint64_t pacer_begin_intake(const struct pacer *pacer);
 void pacer_charge_intake(struct pacer *pacer, uint64_t began);

@@ -133,7 +133,7 @@ static bool visit_stored(void *context, const struct leaderless_record *record)
         (void)state_page_add(&stored->page, record); /* The size limit is checked below. */
     }
     return buf_size(&stored->page.records) < stored->size_max &&
-           stored->skipped_size < SKIPPED_SIZE_MAX &&
+           stored->page.count < stored->count_max && stored->skipped_size < SKIPPED_SIZE_MAX &&
            (stored->end == KEY_PLACE_END || key_place(record->key) < stored->end);
 }
 
@@ -274,6 +274,7 @@ void page_reader_begin(struct page_reader *reader, size_t keys_max)
     Q_CHECK(keys_max > 0 || position->place != 0); /* A page that ends at 0 is the last. */
     reader->message.map_version = reader->replica->ctx->view.map->version;
     reader->stored = (struct stored_slice){.group = reader->replica->group,
+                                           .count_max = SIZE_MAX,
                                            .page.stable = reader->replica->shards->stable.time};
     (void)vector_merge(&position->upto,
                        &reader->known); /* If the vector is full it covers less, which is safe. */

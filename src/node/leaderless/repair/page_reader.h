@@ -40,6 +40,7 @@ struct stored_slice {
     uint64_t end;    /* End of the range of places being read. */
     size_t keys_max; /* 0 = the page has no stored versions. */
     size_t size_max;
+    size_t count_max; /* Of the versions in `page`. Skipped keys do not count. */
     size_t skipped_size;
     struct state_page page;
 };

@@ -10,6 +10,7 @@
 #include "node/leaderless/repair/transfer.h"
 #include "node/leaderless/time/clock_driver.h"
 #include "node/links/pieces.h"
+#include "node/router/request/requests.h"
 
 /* Window sizes in pages. The largest window fills 1 Gbit/s at a round trip of 60 ms. */
 #define WINDOW_MIN 2
@@ -31,6 +32,8 @@ struct transfer_sender {
     uint32_t window;
     uint64_t round_trip_min_ms;
     wal_lsn logged_at_start;
+    uint64_t began_ms;                  /* When the last page began. */
+    raft_index applied_index;           /* The replica's, at that time. */
     struct sent_page pages[WINDOW_MAX]; /* A ring, by sequence number. */
 };
 
@@ -102,9 +105,27 @@ static bool can_send(struct leaderless_replica *replica)
     return leaderless_has_state(replica) && !leaderless_clock_awaits_ceiling(replica->shards);
 }
 
+/* Keeps the page that has begun small while there are clients, because they wait while it is logged
+ * and applied. It may still hold a stored version for each new write, so that the scan ends
+ * although keys are added ahead of it. */
+static void limit_page(struct transfer_sender *sender)
+{
+    const struct leaderless_replica *replica = sender->reader.replica;
+    const struct node_context *ctx = replica->ctx;
+    const uint64_t write_count = replica->machine.meta.applied_index - sender->applied_index;
+    if (write_count > 0) {
+        pacer_note_clients(ctx->pacer);
+    }
+    pacer_note_served(ctx->pacer, requests_load(replica->shards->router).served_total);
+    sender->reader.stored.count_max =
+        max_u64(pacer_transfer_step(ctx->pacer, ctx->now_ms - sender->began_ms), write_count);
+    sender->began_ms = ctx->now_ms;
+    sender->applied_index = replica->machine.meta.applied_index;
+}
+
 static bool begin_page(struct page_reader *reader)
 {
-    const struct transfer_sender *sender = sender_of(reader);
+    struct transfer_sender *sender = sender_of(reader);
     const struct vector *applied = &reader->replica->core.applied;
     struct leaderless_message *message = &reader->message;
     if (!can_send(reader->replica)) {
@@ -118,6 +139,7 @@ static bool begin_page(struct page_reader *reader)
         .since = leaderless_since_encode(&reader->position.upto, reader->since),
     };
     page_reader_begin(reader, PAGE_KEYS_MAX);
+    limit_page(sender);
     message->is_done = vector_includes(&reader->position.upto, applied);
     message->applied = message->is_done ? *applied : reader->position.upto;
     return true;
@@ -128,6 +150,9 @@ static void send_page(struct page_reader *reader)
     struct transfer_sender *sender = sender_of(reader);
     sender->pages[sender->sent_count++ % WINDOW_MAX] = (struct sent_page){
         .at_ms = reader->replica->ctx->now_ms, .size = buf_size(&reader->page.records)};
+    if (reader->page.count >= reader->stored.count_max && reader->stored.keys_max > 0) {
+        bulk_scan_rest(reader->scan, sender->began_ms + TRANSFER_STEP_MS);
+    }
     page_reader_send(reader);
     /* Pages that share a frame would be acknowledged together. */
     leaderless_shards_flush(reader->replica->shards);
@@ -166,6 +191,8 @@ static struct transfer_sender *restart_sender(struct leaderless_replica *replica
     sender->window = WINDOW_MIN;
     sender->round_trip_min_ms = UINT64_MAX;
     sender->logged_at_start = wal_appended(replica->ctx->wal);
+    sender->began_ms = replica->ctx->now_ms;
+    sender->applied_index = replica->machine.meta.applied_index;
     return sender;
 }
 

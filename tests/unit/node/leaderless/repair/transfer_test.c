@@ -333,12 +333,12 @@ static bool is_filled(void)
            receiver()->machine.meta.applied_index >= receiver()->jump_index;
 }
 
-/* Transfers many small keys to node 3. Returns the steps of the world from its first page on. */
-static uint64_t transfer_many_keys(bool has_client)
+/* Node 3 has missed many small keys, and is reachable again. */
+static void open_behind_many_keys(void (*tweak)(const struct world_place *, struct node_options *))
 {
     static char value[200];
     memset(value, 'v', sizeof value - 1);
-    loose_open_tweaked(3, 3, keep_little);
+    loose_open_tweaked(3, 3, tweak);
     loose_set(1, LEVEL_ALL, "k", "the clocks are set");
     loose_cut_off(3, true);
     for (int i = 0; i < MANY_KEYS; i += BATCH_KEYS) {
@@ -346,6 +346,12 @@ static uint64_t transfer_many_keys(bool has_client)
     }
     root_run_for(&world, 2500);
     loose_cut_off(3, false);
+}
+
+/* Transfers many small keys to node 3. Returns the steps of the world from its first page on. */
+static uint64_t transfer_many_keys(bool has_client)
+{
+    open_behind_many_keys(keep_little);
     uint64_t steps = 0;
     raft_index most = 0;
     for (int i = 0; !is_filled(); i++) {
@@ -377,12 +383,44 @@ TEST(pages_are_applied_in_small_parts_and_with_rests_beside_clients)
     EXPECT(beside_client > 2 * alone && beside_client < 5 * alone);
 }
 
+static void limit_rate(const struct world_place *place, struct node_options *options)
+{
+    keep_little(place, options);
+    options->background_rate = (uint64_t)32 << 20;
+}
+
+/* Returns the most entries that node 3 logs in one step of a transfer. */
+static raft_index largest_page(bool has_writer)
+{
+    open_behind_many_keys(limit_rate);
+    raft_index most = 0;
+    for (int i = 0; !is_filled(); i++) {
+        REQUIRE(i < 20000);
+        const raft_index before = receiver()->last;
+        if (has_writer) {
+            loose_set(1, LEVEL_ONE, "k", "again");
+        }
+        root_step(&world);
+        most = max_u64(most, receiver()->last - before);
+    }
+    root_run_for(&world, 1000);
+    REQUIRE(loose_agrees());
+    loose_close();
+    return most;
+}
+
+TEST(pages_are_small_only_while_the_shard_has_clients)
+{
+    EXPECT(largest_page(false) > 1000);
+    EXPECT(largest_page(true) < 300);
+}
+
 #define TURN_MS     10
 #define TURN_WRITES 400
 
 static void keep_more(const struct world_place *place, struct node_options *options)
 {
-    keep_little(place, options);
+    limit_rate(place, options);
     options->log_keep_bytes = (uint64_t)2 << 20;
 }
 
@@ -414,16 +452,7 @@ static void run_saturated_turn(int turn)
 
 TEST(one_transfer_fills_a_saturated_receiver_under_heavy_writes)
 {
-    static char value[200];
-    memset(value, 'v', sizeof value - 1);
-    loose_open_tweaked(3, 3, keep_more);
-    loose_set(1, LEVEL_ALL, "k", "the clocks are set");
-    loose_cut_off(3, true);
-    for (int i = 0; i < MANY_KEYS; i += BATCH_KEYS) {
-        set_batch(i, value);
-    }
-    root_run_for(&world, 2500);
-    loose_cut_off(3, false);
+    open_behind_many_keys(keep_more);
     for (int i = 0; receiver()->transfer == NULL; i++) {
         REQUIRE(i < 20000);
         root_step(&world);
