@@ -125,5 +125,30 @@ def imported():
         contains(out + err, "large")
 
 
+@case("an import brings the times of fields also if INFO does not count them, or is refused")
+def imported_without_counts():
+    with Dev(1) as old, Dev(1) as new, Resp(old.resp(1)) as source, Resp(new.resp(1)) as copy:
+        set_fields(source, "large", NAMES)
+        set_fields(source, "large", NAMES[::7], "PXAT", FAR)
+        set_fields(source, "small", NAMES[:2], "PXAT", FAR + 1)
+        set_fields(source, "plain", NAMES[19::-1])
+
+        def import_with(*rules):
+            source.ok("ACL", "SETUSER", "reader", "reset", "on", ">secret", "~*", "+@read", *rules)
+            copy.ok("FLUSHDB")
+            url = f"redis://reader:secret@127.0.0.1:{old.standalone(1)}"
+            return run([QUORATE, "import", "redis", url, "--port", new.resp(1)])
+
+        for rule in "+info", "-info":
+            code, out, err = import_with(rule)
+            equal(code, 0, out + err)
+            for key in ("large", "small", "plain"):
+                equal(times(copy, key) == times(source, key), True, f"{key} with {rule}")
+            equal(copy.ok("HKEYS", "plain"), source.ok("HKEYS", "plain"))
+        code, out, err = import_with("-hpexpiretime")
+        equal(code, 1, out + err)
+        contains(err, "HPEXPIRETIME")
+
+
 if __name__ == "__main__":
     main()

@@ -27,7 +27,7 @@ struct redis {
     struct resp_connection *connection; /* Owned. */
     bool has_expiretime;                /* The server has PEXPIRETIME, as Redis 7 does. */
     bool has_usage;                     /* The server allows MEMORY USAGE. */
-    bool has_expiring_fields;           /* INFO counts hashes whose fields expire. */
+    bool has_expiring_fields;           /* The server may have hashes whose fields expire. */
     bool is_surveyed;                   /* The server has reported which databases have keys. */
     char address[IMPORT_NAME_SIZE];     /* options.address points here. */
     uint64_t total;                     /* The number of keys when the scan began. */

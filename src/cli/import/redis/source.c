@@ -225,9 +225,15 @@ static int select_database(struct redis *redis)
     const struct bytes usage[] = {bytes_of_text("MEMORY"), bytes_of_text("USAGE"),
                                   bytes_of_text("")};
     int result = redis_select(redis, redis->options.database);
+    result = result == Q_OK ? redis_try(redis, "HPEXPIRETIME key FIELDS 1 field") : result;
     if (result != Q_OK) {
         return result;
     }
+    /* Only a server that has the command answers NOPERM or WRONGTYPE. A user who may not ask then
+     * fails at the first hash, instead of dropping its times. */
+    redis->has_expiring_fields = has_command(redis) ||
+                                 resp_connection_failed(redis->connection, "NOPERM") ||
+                                 resp_connection_failed(redis->connection, "WRONGTYPE");
     redis_add(redis, "PEXPIRETIME", bytes_of_text(""));
     resp_command(&redis->commands, usage, 3);
     result = redis_send(redis);

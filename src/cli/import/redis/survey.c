@@ -75,9 +75,13 @@ static void survey_database(struct redis *redis, int64_t number, struct bytes st
         }
         (void)json_array_append_new(redis->source.not_imported, other);
     } else if (number == redis->options.database) {
-        /* The first name is Redis's, the second Valkey's. */
-        redis->has_expiring_fields = redis_statistic(statistics, "subexpiry") > 0 ||
-                                     redis_statistic(statistics, "keys_with_volatile_items") > 0;
+        /* The first name is Redis's, the second Valkey's. Without either count, any hash may have
+         * such fields if the server has their commands. */
+        const int64_t in_redis = redis_statistic(statistics, "subexpiry");
+        const int64_t in_valkey = redis_statistic(statistics, "keys_with_volatile_items");
+        if (in_redis >= 0 || in_valkey >= 0) {
+            redis->has_expiring_fields = in_redis > 0 || in_valkey > 0;
+        }
     }
 }
 
