@@ -10,6 +10,7 @@
 #include "server/server_private.h"
 
 #include <stdio.h>
+#include <unistd.h>
 
 /* An HTTP connection that is reused within this time is never evicted to make room for another. */
 #define HTTP_EVICT_AFTER_MS 1000
@@ -288,6 +289,10 @@ void server_follow_idle_timeout(struct server *server)
 void server_adopt_client(void *context, size_t listener, int fd)
 {
     struct server *server = context;
+    if (listener >= server->config.listener_count) {
+        (void)close(fd); /* This cell has skipped an optional listener that the first cell has. */
+        return;
+    }
     listener_adopt(server->resp[listener].listener, fd);
 }
 
@@ -405,6 +410,19 @@ static int open_http_listeners(struct server *server, char *error, size_t error_
     return result;
 }
 
+/* Forgets the last RESP listener, so that the node neither advertises nor reports it. */
+static void skip_last_listener(struct server *server, const char *reason)
+{
+    const size_t last = --server->config.listener_count;
+    server->front.listener_count = last;
+    listener_close(server->resp[last].shared);
+    server->resp[last].shared = NULL;
+    log_event(LOG_WARN, "listener_skipped",
+              "listener=%s reason=\"%s; the node goes on without its port for Redis applications, "
+              "and --listener opens one elsewhere\"",
+              server->config.listeners[last].name, reason);
+}
+
 int server_open_listeners(struct server *server, char *error, size_t error_size)
 {
     struct front *front = &server->front;
@@ -439,7 +457,9 @@ int server_open_listeners(struct server *server, char *error, size_t error_size)
         if (result == Q_OK) {
             result = open_unix_socket(listener, error, error_size);
         }
-        if (result != Q_OK) {
+        if (result == Q_EEXIST && config->is_optional) {
+            skip_last_listener(server, error);
+        } else if (result != Q_OK) {
             return result;
         }
     }

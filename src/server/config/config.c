@@ -23,6 +23,9 @@
  * others every 500 ms (net/peer/peer_link.c). */
 #define FOUNDING_WAIT_LOOPBACK_MS 250
 
+#define PORT_APPLICATIONS    7483
+#define APPLICATION_LISTENER "name=standalone,listen=127.0.0.1:7483,mode=standalone,hello=redis"
+
 void config_default_data_directory(char *out, size_t size)
 {
     const char *data = getenv("XDG_DATA_HOME");
@@ -225,10 +228,31 @@ static bool check_exposure(const struct options *options,
     return check_address(options, config, name, out_address, error, size);
 }
 
-static bool read_listeners(const struct options *options,
-                           struct config *config,
-                           char *error,
-                           size_t size)
+static bool has_application_port(const char *text)
+{
+    struct address address;
+    return address_parse(text, &address) && address.port == PORT_APPLICATIONS;
+}
+
+/* Whether the node opens the port for applications unasked. It leaves the port to its own other
+ * listeners, to those of its cells, and to a listed node, which may be on this machine. */
+static bool opens_application_port(const struct options *options, const struct node_options *node)
+{
+    bool is_needed = has_application_port(options_text(options, "http")) ||
+                     has_application_port(options_text(options, "peer")) ||
+                     (options_number(options, "cells") > 1 &&
+                      options_number(options, "cell-port-step") <= PORT_APPLICATIONS - PORT_RESP);
+    for (size_t i = 0; i < node->address_count; i++) {
+        is_needed = is_needed || has_application_port(node->addresses[i]);
+    }
+    for (size_t i = 0; i < node->contact_count; i++) {
+        is_needed = is_needed || has_application_port(node->contacts[i]);
+    }
+    return !is_needed && !options_is_given(options, "listen") &&
+           !options_is_given(options, "listener");
+}
+
+static bool read_listeners(struct options *options, struct config *config, char *error, size_t size)
 {
     if (!options_is_set(options, "listen")) {
         if (options_is_set(options, "listener")) {
@@ -242,11 +266,16 @@ static bool read_listeners(const struct options *options,
     struct http_addresses http = {0};
     (void)address_parse(config->node.self, &own); /* Validated by read_cluster. */
     config->has_default_shards = !options_is_given(options, "shards");
+    const bool has_default_listener = opens_application_port(options, &config->node);
+    if (has_default_listener) {
+        options_set_default(options, "listener", APPLICATION_LISTENER);
+    }
     if (!check_exposure(options, config, "listen", &default_listen, error, size) ||
         !listeners_from_options(options, own.host, config->listeners, &config->listener_count,
                                 &http, (struct option_error){error, size})) {
         return false;
     }
+    config->listeners[config->listener_count - 1].is_optional = has_default_listener;
     config->http[0].advertise = http.advertise;
     config->http[0].published = http.published;
     for (size_t i = 1; i < config->listener_count; i++) {

@@ -33,6 +33,7 @@ struct listener_config {
     size_t master;
     bool ignores_trailing; /* trailing-options=off. */
     bool names_redis;      /* hello=redis. */
+    bool is_optional;      /* The node goes on without it if its port is taken. Only the last. */
     uint16_t unix_mode;
     char unix_path[UNIX_PATH_SIZE_MAX]; /* Empty = it has no Unix socket. */
 };

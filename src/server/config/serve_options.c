@@ -117,7 +117,8 @@ static const struct option_spec specs[] = {
 
     {"listener", OPTION_LISTENERS, false, "",
      "add a listener for Redis clients, or configure that of --listen with name=client; may be "
-     "repeated",
+     "repeated (default without --listen: a stand-alone port for applications on 127.0.0.1:7483, "
+     "if that is free)",
      0, 0, NULL},
     {"clients-max", OPTION_NUMBER, false, "10000",
      "maximum number of connections from Redis clients", 1, 1 << 20, NULL},

@@ -461,7 +461,7 @@ TEST(words_and_bind_are_refused_without_a_profile)
     EXPECT(!CONFIGURE(&config, error, "--data-dir=/x", "--bind", "127.0.0.1"));
     EXPECT(strstr(error, "--bind is for the ports of a --profile") != NULL);
     EXPECT(CONFIGURE(&config, error, "--data-dir=/x"));
-    EXPECT(config.profile == NULL && config.listener_count == 1 && config.http_count == 1);
+    EXPECT(config.profile == NULL && config.listener_count == 2 && config.http_count == 1);
 }
 
 TEST(a_profile_opens_its_own_port_and_the_peer_port_and_no_others)
