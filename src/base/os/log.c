@@ -7,6 +7,8 @@
 #include <time.h>
 
 #define RAW_SIZE              1024
+#define FIELDS_SIZE           2048
+#define NAME_SIZE_MAX         40
 #define END_SIZE              ((size_t)8) /* Room for any one character, escaped. */
 #define REPLACEMENT_CHARACTER 0xfffdU
 
@@ -40,7 +42,7 @@ static const char *level_name(enum log_level level)
 /* A log line under construction. Text that does not fit is dropped; END_SIZE bytes always stay
  * free. */
 struct fields {
-    char text[2048];
+    char text[FIELDS_SIZE];
     size_t size;
     bool is_json; /* The text goes into a JSON string, which needs escapes of its own. */
 };
@@ -118,22 +120,102 @@ static void add_formatted(struct fields *fields,
     }
 }
 
+/* ---- JSON members ---- */
+
+/* The fields of an event as JSON members, each after a comma. */
+struct members {
+    char text[2 * FIELDS_SIZE];
+    size_t size;
+};
+
+static void add_text(struct members *members, const char *text, size_t size)
+{
+    memcpy(members->text + members->size, text, size);
+    members->size += size;
+}
+
+/* Returns the size of the valid JSON escape at the start of `text`, or 0. */
+static size_t escape_size(const char *text)
+{
+    if (text[0] != '\\') {
+        return 0;
+    }
+    if (text[1] == '"' || text[1] == '\\') {
+        return 2;
+    }
+    return text[1] == 'u' && strspn(text + 2, "0123456789abcdef") >= 4 ? 6 : 0;
+}
+
+/* Adds the logfmt value at `at` as the contents of a JSON string, and returns what follows it. The
+ * escapes of a quoted value are also those of JSON. Text that does not fit is dropped. */
+static const char *add_value(struct members *members, const char *at)
+{
+    const bool is_quoted = *at == '"';
+    const char end = is_quoted ? '"' : ' ';
+    at += is_quoted ? 1 : 0;
+    while (*at != '\0' && *at != end) {
+        const size_t escape = is_quoted ? escape_size(at) : 0;
+        const size_t size = escape > 0 ? escape : 1;
+        if (members->size + 2 * END_SIZE < sizeof members->text) {
+            add_text(members, "\\", escape == 0 && (*at == '"' || *at == '\\') ? 1 : 0);
+            add_text(members, at, size);
+        }
+        at += size;
+    }
+    return *at == end ? at + 1 : at;
+}
+
+/* Adds a member for each name=value of `logfmt`. All values are strings, so that a member has one
+ * type in all events, also if a user's name consists of digits. A name that the line has already is
+ * left out. */
+static void add_members(struct members *members, const char *logfmt)
+{
+    static const char OWN[] = ",\"time\":,\"level\":,\"event\":,\"fields\":";
+    for (const char *at = logfmt; *at != '\0'; at += strspn(at, " ")) {
+        const size_t name_size = strspn(at, "abcdefghijklmnopqrstuvwxyz0123456789_");
+        const bool is_field = name_size > 0 && name_size <= NAME_SIZE_MAX && at[name_size] == '=';
+        char head[NAME_SIZE_MAX + END_SIZE];
+        (void)snprintf(head, sizeof head, ",\"%.*s\":", is_field ? (int)name_size : 0, at);
+        const size_t start = members->size;
+        if (start + 2 * sizeof head > sizeof members->text) {
+            return;
+        }
+        const bool is_new = strstr(OWN, head) == NULL && strstr(members->text, head) == NULL;
+        add_text(members, head, strlen(head));
+        add_text(members, "\"", 1);
+        at = add_value(members, is_field ? at + name_size + 1 : at);
+        add_text(members, "\"", 1);
+        members->size = is_field && is_new ? members->size : start;
+        members->text[members->size] = '\0';
+    }
+}
+
+/* ---- events ---- */
+
+__attribute__((format(printf, 2, 0))) static void add_fields(struct fields *fields,
+                                                             const char *format,
+                                                             va_list arguments)
+{
+    if (cell > 0) {
+        fields->size = (size_t)snprintf(fields->text, sizeof fields->text, "cell=%u ", cell);
+    }
+    char raw[RAW_SIZE];
+    va_list copy;
+    va_copy(copy, arguments);
+    (void)vsnprintf(raw, sizeof raw, format, copy);
+    va_end(copy);
+    add_formatted(fields, bytes_of_text(raw), format, arguments);
+}
+
 void log_event(enum log_level level, const char *event, const char *format, ...)
 {
     if (level < lowest_level || lowest_level == LOG_OFF) {
         return;
     }
-    struct fields fields = {.is_json = as_json};
-    if (cell > 0) {
-        fields.size = (size_t)snprintf(fields.text, sizeof fields.text, "cell=%u ", cell);
-    }
-    char raw[RAW_SIZE];
+    struct fields logfmt = {0};
     va_list arguments;
     va_start(arguments, format);
-    (void)vsnprintf(raw, sizeof raw, format, arguments);
-    va_end(arguments);
-    va_start(arguments, format);
-    add_formatted(&fields, bytes_of_text(raw), format, arguments);
+    add_fields(&logfmt, format, arguments);
     va_end(arguments);
     struct timespec now;
     (void)clock_gettime(CLOCK_REALTIME, &now);
@@ -141,9 +223,18 @@ void log_event(enum log_level level, const char *event, const char *format, ...)
     (void)gmtime_r(&now.tv_sec, &utc);
     char stamp[32];
     (void)strftime(stamp, sizeof stamp, "%Y-%m-%dT%H:%M:%S", &utc);
-    (void)fprintf(stderr,
-                  fields.is_json ? "{\"time\":\"%s.%03ldZ\",\"level\":\"%s\",\"event\":\"%s\","
-                                   "\"fields\":\"%s\"}\n"
-                                 : "time=%s.%03ldZ level=%s event=%s %s\n",
-                  stamp, now.tv_nsec / 1000000, level_name(level), event, fields.text);
+    if (!as_json) {
+        (void)fprintf(stderr, "time=%s.%03ldZ level=%s event=%s %s\n", stamp, now.tv_nsec / 1000000,
+                      level_name(level), event, logfmt.text);
+        return;
+    }
+    struct members members = {0};
+    add_members(&members, logfmt.text);
+    struct fields whole = {.is_json = true};
+    va_start(arguments, format);
+    add_fields(&whole, format, arguments);
+    va_end(arguments);
+    (void)fprintf(
+        stderr, "{\"time\":\"%s.%03ldZ\",\"level\":\"%s\",\"event\":\"%s\"%s,\"fields\":\"%s\"}\n",
+        stamp, now.tv_nsec / 1000000, level_name(level), event, members.text, whole.text);
 }

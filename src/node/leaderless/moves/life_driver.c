@@ -120,7 +120,8 @@ static struct cluster_members find_lost_origins(const struct move_step *step,
         if (drains ? report == NULL || !report->is_done
                    : move_step_has_passed_over(step, view, id)) {
             log_event(LOG_WARN, "lost_origin",
-                      "shard=%u node=%u writes that only it had are missing until it returns",
+                      "shard=%u node=%u reason=\"writes that only it had are missing until it "
+                      "returns\"",
                       shard->group, id);
             lost.nodes[lost.count++] = id;
         }

@@ -49,6 +49,13 @@ TEST(json_escapes_quotes_and_backslashes)
     EXPECT(strstr(line, "reason=\\\"a\\\\\\\\b\\\"") != NULL);
 }
 
+TEST(json_has_each_field_as_a_member_whose_text_cannot_add_another)
+{
+    capture(LOG_INFO, true, LOG_INFO, "a\" peer=9 level=x \\ \n");
+    EXPECT(strstr(line, "\"event\":\"peer.lost\",\"peer\":\"2\",\"reason\":\"a\\\" peer=9 level=x "
+                        "\\\\ \\u000a\",\"fields\":\"peer=2 ") != NULL);
+}
+
 /* A client's bytes in a log line must not be able to begin another one. */
 TEST(control_characters_cannot_forge_a_line)
 {
