@@ -253,6 +253,10 @@ def well_and_ill():
     equal({finding["result"] for finding in told["findings"] if finding["check"] != "disk"}
           - {"note"}, {"fine"})
     equal(len({finding["node"] for finding in told["findings"]} - {None}), 3)
+    brief, whole = (run([QUORATE, "doctor", "--http", f"127.0.0.1:{dev.http(1)}", *flags])[1]
+                    for flags in ((), ("--all",)))
+    expect(not re.search("^fine", brief, re.M) and re.search("^fine", whole, re.M), brief + whole)
+    contains(brief, " checks passed; --all shows them\n")
     os.kill(dev.pid_of(3), signal.SIGKILL)
     told = doctor((3, "answers"), (3, "peers"))
     contains(next(finding["text"] for finding in told["findings"]

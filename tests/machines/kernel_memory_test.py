@@ -126,7 +126,7 @@ class Machine:
         return self.number(f"{group}/memory.stat", key) // MIB
 
     def doctor(self):
-        return self.guest.run("quorate doctor")[1]
+        return self.guest.run("quorate doctor --all")[1]
 
     def log(self):
         return self.sh("journalctl -o cat _SYSTEMD_INVOCATION_ID="

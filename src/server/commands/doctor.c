@@ -3,7 +3,10 @@
 
 #include "server/commands/commands.h"
 
-static const struct option_spec specs[] = {SUBCOMMAND_OPTIONS};
+static const struct option_spec specs[] = {
+    {"all", OPTION_SWITCH, true, "false", "also show the checks that passed", 0, 0, NULL},
+    SUBCOMMAND_OPTIONS,
+};
 
 static const struct option_table doctor_options = {
     .command = "doctor",
@@ -15,4 +18,9 @@ static const struct option_table doctor_options = {
     .count = sizeof specs / sizeof specs[0],
 };
 
-const struct subcommand doctor_command = {"doctor", &doctor_options, .show = doctor_run};
+static enum cli_exit run(const struct options *options, const struct cluster_client *client)
+{
+    return doctor_run(client, options_switch(options, "all"));
+}
+
+const struct subcommand doctor_command = {"doctor", &doctor_options, .run = run};

@@ -126,8 +126,8 @@ def set_online():
         wait_for_writes()
     equal(errors, [])
     equal(sorted(sites.status(3)["map_group"]["replicas"]), [1, 2, 3, 4])
-    for command in ("status", "doctor"):
-        output = run([QUORATE, command, "-o", "table", "--url",
+    for command in (["status"], ["doctor", "--all"]):
+        output = run([QUORATE, *command, "-o", "table", "--url",
                       f"http://127.0.0.1:{sites.http(3)}"], WAIT_S)[1]
         contains(output, "keyspace default: --span-zones is in force\n")
         contains(output, "losing zone east would lose no write, but stop writes to keyspace "

@@ -67,7 +67,8 @@ class Node(Serve):
         resource.prlimit(self.processes[1].pid, resource.RLIMIT_AS, (size, size))
 
     def doctor(self):
-        return run([QUORATE, "doctor", "--http", f"127.0.0.1:{self.http(1)}"], LIMIT_S)[1]
+        return run([QUORATE, "doctor", "--all", "--http", f"127.0.0.1:{self.http(1)}"],
+                   LIMIT_S)[1]
 
 
 @case("a node loads and reads more data than ulimit -v or -d allows, and doctor names the limit")

@@ -161,7 +161,7 @@ def tools():
     code, text = quorate("operator", "user", "set", "mail", "on cert=mail +ping")
     expect(code == 0 and "cannot log in" not in text, text)
     equal(quorate("operator", "backup", new_directory() / "backup")[0], 0)
-    report = quorate("operator", "doctor")[1]
+    report = quorate("operator", "doctor", "--all")[1]
     expect("disk" in report and "open to all" not in report, report)
     library = client_library.load(client_library.install())
     with client_library.Handle(library, f"127.0.0.1:{cluster.resp(1)}", timeout_ms=60000) as handle:

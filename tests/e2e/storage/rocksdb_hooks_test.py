@@ -49,7 +49,8 @@ def examine(env):
         process = server.start(1, env=env)
         server.wait_ready()
         _, _, metrics = http_get(server.http(1), "/metrics")
-        _, report, _ = run([QUORATE, "doctor", "--url", f"http://127.0.0.1:{server.http(1)}"])
+        _, report, _ = run([QUORATE, "doctor", "--all", "--url",
+                            f"http://127.0.0.1:{server.http(1)}"])
         contains(report, "replicas")
         return process.stderr(), metrics.decode(), report
 

@@ -80,7 +80,7 @@ def every_command():
                       ["top", "--once", "--every-ms", "100", "--timeout-ms", "15000"],
                       ["backup", directory], ["bench", "--fill", "--keys", "5", "--clients", "1"]):
             cli(*words, url=url)
-        contains(run([QUORATE, "doctor", "--url", url])[1], "answers")
+        contains(run([QUORATE, "doctor", "--all", "--url", url])[1], "answers")
         cli("import", "etcd", "-", "--replace", url=url, stdin=dump)
         with Serve(1, ["--shards", "1"]) as new:
             new.start_all()

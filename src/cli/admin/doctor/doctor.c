@@ -17,7 +17,7 @@ static void check_access(struct doctor *doctor, bool is_open)
     }
 }
 
-static void print_findings(const struct doctor *doctor, const char *verdict)
+static void print_findings(const struct doctor *doctor, const char *verdict, bool shows_all)
 {
     const struct cluster_client *client = doctor->client;
     if (client->output == CLI_JSON) {
@@ -28,8 +28,22 @@ static void print_findings(const struct doctor *doctor, const char *verdict)
     }
     static const struct table_column columns[] = {
         {"result", NULL, -5}, {"node", NULL, -6}, {"check", NULL, -9}, {"text", NULL, 0}, {0}};
-    table_print(&(struct table){.columns = columns}, doctor->findings, client->output, client->out);
+    json_t *shown = json_array();
+    for (size_t i = 0; i < json_array_size(doctor->findings); i++) {
+        json_t *finding = json_array_get(doctor->findings, i);
+        if (shows_all || client->output == CLI_PLAIN ||
+            strcmp(cluster_text(finding, "result"), "fine") != 0) {
+            (void)json_array_append(shown, finding);
+        }
+    }
+    table_print(&(struct table){.columns = columns}, shown, client->output, client->out);
+    const size_t hidden_count = json_array_size(doctor->findings) - json_array_size(shown);
+    if (hidden_count > 0) {
+        (void)fprintf(client->out, "%s%zu checks passed; --all shows them",
+                      json_array_size(shown) > 0 ? "\n" : "", hidden_count);
+    }
     (void)fprintf(client->out, client->output == CLI_PLAIN ? "verdict\t%s\n" : "\n%s\n", verdict);
+    json_decref(shown);
 }
 
 json_t *doctor_examine(json_t *status, const char *metrics, bool is_open)
@@ -43,7 +57,7 @@ json_t *doctor_examine(json_t *status, const char *metrics, bool is_open)
     return doctor.findings;
 }
 
-enum cli_exit doctor_run(const struct cluster_client *client)
+enum cli_exit doctor_run(const struct cluster_client *client, bool shows_all)
 {
     json_t *status = cluster_fetch_members(client, client->errors);
     if (status == NULL) {
@@ -67,7 +81,7 @@ enum cli_exit doctor_run(const struct cluster_client *client)
                    : doctor.at_risk > 0 ? "Data is at risk"
                                         : "Nothing is wrong",
                    said != NULL ? said : "the node gives no verdict of the cluster");
-    print_findings(&doctor, verdict);
+    print_findings(&doctor, verdict, shows_all);
     const bool is_well = doctor.wrong == 0;
     json_decref(doctor.findings);
     json_decref(status);

@@ -6,8 +6,9 @@
 #include "cli/connect/cluster_client.h"
 
 /* Returns CLI_OK if nothing is wrong, and CLI_ERROR if something is or if no node could be
- * reached. */
-enum cli_exit doctor_run(const struct cluster_client *client);
+ * reached. A table has the checks that passed only with `shows_all`; the formats for programs
+ * always have them. */
+enum cli_exit doctor_run(const struct cluster_client *client, bool shows_all);
 
 /* Runs the checks that need only one node's own /status and /metrics, without sending any request.
  * `is_open` says whether the node admits clients without a password. The caller owns the result, a
