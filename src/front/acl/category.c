@@ -130,7 +130,8 @@ bool command_set_named(struct bytes name, struct command_set *out_set)
     if (row == NULL) {
         return false;
     }
-    uint32_t bits = members_of("all", row);
+    Q_CHECK(row->subcommand_count < 32);
+    uint32_t bits = UINT32_MAX >> (31 - row->subcommand_count); /* It and its subcommands. */
     if (bar != NULL) {
         const struct command *sub = commands_find_sub(row, bytes_of(bar + 1, name.size - size - 1));
         if (sub == NULL) {

@@ -156,6 +156,9 @@ bool connection_send_output(struct connection *connection, struct buf *output)
 {
     const struct connection_owner *owner = &connection->listener->options.owner;
     const size_t before = buf_size(output);
+    if (before == 0 && connection->tls == NULL && !connection->is_gone) {
+        return true;
+    }
     const bool is_whole = send_output(connection, output);
     if (owner->sent != NULL) {
         owner->sent(connection->session, before - buf_size(output));
