@@ -36,10 +36,10 @@ PATIENT = [DEFAULT_SHARDS, "--heartbeat-ms", 500, "--election-min-ms", 4000, "--
            "--slow-log-us", 60_000_000]
 # Reading an absent key from RocksDB makes the disk look slow for so long (rocks/disk_speed.c).
 SLOW_DISK_S = 5
-TIMERS = ("on_housekeeping", "planner_driver_turn", "log_compaction_tick", "disk_space_tick",
-          "serverCron")
+TIMERS = ("on_housekeeping", "planner_driver_turn", "log_compaction_tick", "disk_watch_tick")
 STORAGE_THREAD = rb"rocksdb|flush_layer|LZ4_compress"
-COUNTING = ("--separate-threads=yes", *(f"--toggle-collect={name}" for name in TIMERS),
+COUNTING = ("--separate-threads=yes",
+            *(f"--toggle-collect={name}" for name in (*TIMERS, "serverCron")),
             "--collect-atstart=yes")
 BEGIN, END = (f"<!-- {which}: written by tests/bench/cost.py --publish -->\n"
               for which in ("begin", "end"))
@@ -54,6 +54,9 @@ class CountedNodes(Serve):
     def __init__(self, nodes, program):
         super().__init__(nodes, PATIENT)
         self.program = program
+        symbols = pathlib.Path(QUORATE).read_bytes()
+        absent = [name for name in TIMERS if name.encode() + b"\0" not in symbols]
+        equal(absent, [], "timers that were renamed, and would be counted")
 
     def command(self, node, **changes):
         return under_callgrind([*COUNTING, self.program, *super().command(node, **changes)[1:]],
