@@ -7,7 +7,6 @@
 #include "db/machine/machine_private.h"
 #include "db/machine/prefetch.h"
 #include "db/parse.h"
-#include "db/pubsub/notification_channel.h"
 #include "db/pubsub/publication.h"
 #include "db/redis_version.h"
 #include "db/transaction.h"
@@ -342,23 +341,18 @@ static void serve_here(struct calls *calls, enum command_id id, struct bytes *ar
 }
 
 /* Keeps the message of a PUBLISH. It leaves with the script's reply, so its receivers are counted
- * beforehand. A notification about keys that the user may not access is dropped without an error,
- * so that scripts written for earlier releases continue. */
+ * beforehand. */
 static void keep_publication(struct calls *calls, const struct parse *parse)
 {
     if (buf_size(&calls->reply) == 0 || buf_bytes(&calls->reply).data[0] != REPLY_PUBLICATION) {
         return;
     }
     const struct bytes channel = parse->args[1];
-    const bool is_sent =
-        !is_notification_channel(channel) || script_may_notify(calls->script, channel);
-    if (is_sent) {
-        buf_append(&calls->publications, buf_bytes(&calls->reply));
-        calls->publication_count++;
-    }
+    buf_append(&calls->publications, buf_bytes(&calls->reply));
+    calls->publication_count++;
     calls->steps += buf_size(&calls->reply);
     buf_clear(&calls->reply);
-    if (!is_sent || !ask_audience(calls, parse->command->id, &channel, 1)) {
+    if (!ask_audience(calls, parse->command->id, &channel, 1)) {
         reply_integer(&calls->reply, 0);
     }
 }

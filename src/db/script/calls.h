@@ -90,9 +90,6 @@ bool script_may_read_any_key(const struct request *script,
                              const struct bytes *args,
                              size_t arg_count);
 
-/* Whether that ACL allows a notification channel, and the keyspace and keys that it refers to. */
-bool script_may_notify(const struct request *script, struct bytes channel);
-
 /* whole_shard.c: whether the machine shows all keys of its keyspace as they are now. If not, the
  * request is turned away, with a redirect in calls->reply. */
 bool calls_see_all_keys(struct calls *calls);

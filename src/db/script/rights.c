@@ -76,6 +76,40 @@ static bool has_command(struct bytes words, const struct command *command, struc
     return is_listed != (words.data[0] == '-');
 }
 
+/* If a user is limited to some keyspaces, the list of commands includes the word "=", and a word
+ * such as "=7" for each allowed database. */
+static bool has_database(struct bytes command_lines, int64_t number)
+{
+    const struct bytes words = take_until(&command_lines, '\n');
+    char word[24];
+    (void)snprintf(word, sizeof word, "=%lld", (long long)number); /* Any number fits. */
+    return !has_word(words, bytes_of_text("=")) || has_word(words, bytes_of_text(word));
+}
+
+static bool has_notified_keys(struct bytes keys, struct bytes channel)
+{
+    struct bytes key;
+    return keys.size == 0 || access_allows_all_keys(keys, KEY_ACCESS_READ) ||
+           (notification_key(channel, &key) && access_has_key(keys, key));
+}
+
+/* A notification channel also needs access to the keyspace and the keys that it refers to. */
+static bool may_publish(const struct request *script,
+                        struct bytes keys,
+                        struct bytes channels,
+                        struct bytes channel)
+{
+    if (channels.size > 0 && !access_has_channel(channels, channel, false)) {
+        return false;
+    }
+    if (!is_notification_channel(channel)) {
+        return true;
+    }
+    const int64_t number = notification_database(channel, false);
+    return (number < 0 || has_database(script->args[SCRIPT_ARG_COMMANDS], number)) &&
+           has_notified_keys(keys, channel);
+}
+
 static const char *find_refusal(const struct request *script,
                                 const struct command *command,
                                 const struct bytes *args,
@@ -104,8 +138,7 @@ static const char *find_refusal(const struct request *script,
         if (keys.size > 0 && (!access_has_keys_of(keys, command, args, arg_count) ||
                               (reads_any_key && !access_allows_all_keys(keys, KEY_ACCESS_READ)))) {
             closest = closest > 1 ? closest : 1;
-        } else if (publishes && channels.size > 0 &&
-                   !access_has_channel(channels, args[1], false)) {
+        } else if (publishes && !may_publish(script, keys, channels, args[1])) {
             closest = 2;
         } else {
             return NULL;
@@ -128,42 +161,4 @@ bool script_may_read_any_key(const struct request *script,
                              size_t arg_count)
 {
     return find_refusal(script, command, args, arg_count, true) == NULL;
-}
-
-/* If a user is limited to some keyspaces, the list of commands includes the word "=", and a word
- * such as "=7" for each allowed database. */
-static bool has_database(struct bytes command_lines, int64_t number)
-{
-    const struct bytes words = take_until(&command_lines, '\n');
-    char word[24];
-    (void)snprintf(word, sizeof word, "=%lld", (long long)number); /* Any number fits. */
-    return !has_word(words, bytes_of_text("=")) || has_word(words, bytes_of_text(word));
-}
-
-static bool has_notified_keys(struct bytes keys, struct bytes channel)
-{
-    struct bytes key;
-    return keys.size == 0 || access_allows_all_keys(keys, KEY_ACCESS_READ) ||
-           (notification_key(channel, &key) && access_has_key(keys, key));
-}
-
-bool script_may_notify(const struct request *script, struct bytes channel)
-{
-    const int64_t number = notification_database(channel, false);
-    if (number >= 0 && !has_database(script->args[SCRIPT_ARG_COMMANDS], number)) {
-        return false;
-    }
-    struct bytes key_lines = script->args[SCRIPT_ARG_KEY_PATTERNS];
-    struct bytes channel_lines = script->args[SCRIPT_ARG_CHANNEL_PATTERNS];
-    for (bool has_line = true; has_line;) {
-        const size_t size = key_lines.size;
-        const struct bytes keys = take_until(&key_lines, '\n');
-        const struct bytes channels = take_until(&channel_lines, '\n');
-        has_line = keys.size < size;
-        if (has_notified_keys(keys, channel) &&
-            (channels.size == 0 || access_has_channel(channels, channel, false))) {
-            return true;
-        }
-    }
-    return false;
 }

@@ -341,12 +341,12 @@ def ways_out():
     equal(ask("tenant", "GET", "/v1/nowhere/k")[0], 403)
 
 
-@case("a script's message on a notification channel arrives exactly if PUBLISH may send it")
+@case("a script's message on a notification channel arrives or is refused, as PUBLISH's is")
 def scripted_notifications():
     channels = ["__keyspace@1__:a:1", "__keyspace@1__:b", "__keyspace@0__:a:1", "__keys",
                 "__keyevent@1__:set", "__keyevent@0__:set", "__keyspace@12__:a:1",
                 "__keyspace@700__:a:1", "__keyspace@65537__:a:1"]
-    script = "for _, channel in ipairs(ARGV) do redis.call('publish', channel, '') end"
+    script = "return redis.call('publish', ARGV[1], '')"
     with login("root") as root, login("root") as listener:
         listener.ok("PSUBSCRIBE", "*")
         for rules, count in ((["~*"], 9), (["~a:*"], 5), (["%W~*"], 0),
@@ -358,7 +358,10 @@ def scripted_notifications():
                 allowed = [name for name in channels
                            if not isinstance(user.command("PUBLISH", name, ""), Error)]
                 equal(len(allowed), count, rules)
-                user.ok("EVAL", script, 0, *channels, "end")
+                for name in (*channels, "end"):
+                    reply = user.command("EVAL", script, 0, name)
+                    equal("can't publish" in str(reply), name not in (*allowed, "end"),
+                          f"{rules}, {name}: {reply}")
             wanted = [*allowed, *allowed, "end"]
             equal([listener.read()[2].decode() for _ in wanted], wanted, rules)
             root.ok("ACL", "DELUSER", "notifier")
