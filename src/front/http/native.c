@@ -281,13 +281,31 @@ static void answer_method(struct http_session *http, size_t first)
     buf_deinit(&allow);
 }
 
+static bool is_on_keys(const struct http_route *route, const struct http_words *words)
+{
+    return route->need == HTTP_NEED_KEYS && words->count > 0;
+}
+
 static bool awaits_swap(struct http_session *http,
                         const struct http_route *route,
                         const struct http_words *words)
 {
-    return route->need == HTTP_NEED_KEYS && words->count > 0 &&
+    return is_on_keys(route, words) &&
            http_awaits_swap(http,
                             node_keyspace_by_name(http->session->front->node->ctx, words->at[0]));
+}
+
+/* Whether CLIENT PAUSE holds the request. Every method but GET and HEAD counts as a write. The
+ * route for commands runs them in a RESP session, where the pause judges each one. */
+static bool awaits_pause(struct http_session *http,
+                         const struct http_route *route,
+                         const struct http_words *words)
+{
+    const struct client_pause *pause = &http->session->front->pause;
+    http->awaits_pause = pause->until_ms != 0 && is_on_keys(route, words) &&
+                         route->serve != http_commands_post &&
+                         (pause->holds_all || route->method != HTTP_METHOD_GET);
+    return http->awaits_pause;
 }
 
 /* Refuses a request whose header Quorate-Cluster names another cluster. */
@@ -341,6 +359,7 @@ static void serve(struct http_session *http)
         if (routes[i].method == method) {
             if (!awaits_swap(http, &routes[i], &words) && !http_awaits_turn(http) &&
                 http_access_admits(http, routes[i].need) &&
+                !awaits_pause(http, &routes[i], &words) &&
                 http_inputs_admit(http, routes[i].inputs)) {
                 routes[i].serve(http, &words);
             }

@@ -223,12 +223,13 @@ static bool awaits_user(const struct http_session *http)
 
 static bool must_hold(const struct http_session *http)
 {
-    return awaits_user(http) || http->awaits_swap || http->awaits_turn;
+    return awaits_user(http) || http->awaits_swap || http->awaits_pause || http->awaits_turn;
 }
 
 static void serve(struct http_session *http)
 {
     http->awaits_swap = false;
+    http->awaits_pause = false;
     http->awaits_turn = false;
     if (!http_origin_admits(http)) {
         return;

@@ -47,11 +47,12 @@ struct http_session {
     struct buf output;      /* Not sent yet. */
     struct buf headers;     /* Extra headers for the next answer. */
     struct buf kept;        /* Request data that the dialect keeps until it answers. */
-    struct buf held; /* The bytes of `request` while it waits for a login, SWAPDB or its turn. */
+    struct buf held;        /* The bytes of `request` while it is held. */
     struct fair_place place;
     size_t write_size;        /* What `node_request` counts for in the fair share of writes. */
     bool awaits_turn;         /* `request` is held until its body fits into that share. */
     bool awaits_swap;         /* `request` is held until SWAPDB ends. */
+    bool awaits_pause;        /* `request` is held until CLIENT PAUSE ends. */
     bool is_counted;          /* `request` has been counted for its user. */
     bool is_waiting;          /* Waits for the node or for the task. */
     enum http_framing stream; /* Framing of the answer that http_stream_begin began. */

@@ -7,8 +7,8 @@ import os
 import signal
 
 import e2e_path  # noqa: F401
-from harness import (STEADY_LEADERS, Dev, Error, Resp, case, contains, encode, equal, expect, main,
-                     wait_until)
+from harness import (STEADY_LEADERS, Dev, Error, Resp, Serve, case, contains, encode, equal, expect,
+                     main, wait_until)
 
 WAIT_S = 60
 dev = Dev(3, options=["--", "--shards", "1", *STEADY_LEADERS, "--value-size-max", str(2 << 20)])
@@ -197,6 +197,18 @@ def silent_node():
     with connect(1) as client, frozen(3):
         refused(client, "node 3 does not answer", "CLIENT", "LIST")
         refused(client, "node 3 does not answer", "CLIENT", "KILL", "TYPE", "PUBSUB")
+
+
+@case("CLIENT PAUSE names a node that is disconnected")
+def disconnected_node():
+    with Serve(3) as cluster:
+        cluster.start_all()
+        cluster.processes[3].kill()
+        with Resp(cluster.resp(1), WAIT_S) as client:
+            wait_until(lambda: cluster.status(1)["nodes"][2]["state"] == "unreachable", WAIT_S,
+                       "node 3 is gone")
+            refused(client, "OUTCOMEUNKNOWN - node 3", "CLIENT", "PAUSE", 1, "WRITE")
+            client.ok("CLIENT", "UNPAUSE")
 
 
 @case("CONFIG SET timeout closes idle connections")

@@ -1,13 +1,16 @@
 #!/usr/bin/python3
 # takes: 8 s
 """The stand-alone port beside redis-server: INFO, and CLIENT across the nodes of a cluster."""
+import contextlib
+import http.client
 import re
+import select
 import socket
 
 import e2e_path  # noqa: F401
 from harness import (DEFAULT_SHARDS, LONG, QUORATE, STEADY_LEADERS, Dev, Process, Resp,
-                     answers_ping, case, contains, encode, equal, expect, free_base_port, main,
-                     need, new_directory, run, wait_until)
+                     answers_ping, case, contains, encode, equal, expect, free_base_port,
+                     http_get, main, need, new_directory, run, wait_until)
 
 LIMIT_S = 30
 cluster = Dev(4, options=["--", DEFAULT_SHARDS, *STEADY_LEADERS])
@@ -146,6 +149,38 @@ def pause():
         operator.ok("CLIENT", "PAUSE", 100)
         equal(reader.ok("GET", "paused"), b"1")
         contains(str(operator.command("CLIENT", "PAUSE", -1)), "negative")
+
+
+def send_http(method, path, body=b""):
+    """A connection to node 2 on which the request has been sent."""
+    connection = http.client.HTTPConnection("127.0.0.1", cluster.http(2), timeout=LIMIT_S)
+    connection.request(method, path, body, {"Content-Type": "application/json"})
+    return contextlib.closing(connection)
+
+
+@case("CLIENT PAUSE holds HTTP requests on keys too")
+def pause_http():
+    batch = b'[{"op": "put", "key": "held2", "value": "2"}]'
+    commands = "/v1/cluster/keyspaces/default/commands"
+    with connect(1) as operator:
+        operator.ok("CLIENT", "PAUSE", 600000, "WRITE")
+        with send_http("PUT", "/v1/default/held1", b"1") as put, \
+                send_http("POST", "/v1/default", batch) as post, \
+                send_http("POST", commands, b'[["SET", "held3", "3"]]') as line, \
+                send_http("POST", commands, b'[["GET", "held3"]]') as read:
+            writes = (put, post, line)
+            equal(select.select([w.sock for w in writes], [], [], 0.3)[0], [], "answered writes")
+            equal(read.getresponse().status, 200)
+            equal(http_get(cluster.http(2), "/v1/default/held1")[0], 404)
+            operator.ok("CLIENT", "UNPAUSE")
+            equal([write.getresponse().status for write in writes], [200] * 3)
+        equal(operator.ok("MGET", "held1", "held2", "held3"), [b"1", b"2", b"3"])
+        operator.ok("CLIENT", "PAUSE", 600000)
+        with send_http("GET", "/v1/default/held1") as get:
+            equal(select.select([get.sock], [], [], 0.3)[0], [], "answered reads")
+            equal(http_get(cluster.http(2), "/status")[0], 200)
+            operator.ok("CLIENT", "UNPAUSE")
+            equal(get.getresponse().read(), b"1")
 
 
 @case("a blocked client that closes its side gets no reply, as from redis-server")

@@ -376,8 +376,8 @@ static void on_answer(struct broadcast *broadcast, struct bytes answer)
 }
 
 /* Returns a node whose missing answer makes the reply incomplete, or NODE_NONE. A disconnected node
- * counts as stopped, except for CLIENT KILL, whose caller relies on the connections being
- * closed. */
+ * counts as stopped, except for CLIENT KILL and PAUSE, whose caller relies on its clients being
+ * closed or held. */
 static node_id missing_node(const struct survey *survey)
 {
     const struct broadcast *broadcast = &survey->broadcast;
@@ -385,9 +385,10 @@ static node_id missing_node(const struct survey *survey)
     if (survey->names_one && is_found) {
         return NODE_NONE;
     }
-    return broadcast->silent == NODE_NONE && survey->form.command == CMD_CLIENT_KILL
-               ? broadcast->disconnected
-               : broadcast->silent;
+    const bool needs_all =
+        survey->form.command == CMD_CLIENT_KILL || survey->form.command == CMD_CLIENT_PAUSE;
+    return broadcast->silent == NODE_NONE && needs_all ? broadcast->disconnected
+                                                       : broadcast->silent;
 }
 
 static void on_done(struct broadcast *broadcast)

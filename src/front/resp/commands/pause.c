@@ -1,5 +1,6 @@
 #include "front/resp/commands/pause.h"
 
+#include "front/http/session.h"
 #include "front/resp/session.h"
 
 void pause_begin(struct front *front, uint64_t duration_ms, bool holds_all)
@@ -17,6 +18,8 @@ void pause_end(struct front *front)
     for (struct session *s = session_next(front, NULL); s != NULL; s = session_next(front, s)) {
         if (s->kind == SESSION_RESP && s->resp->is_paused) {
             pause_release(s->resp);
+            session_wake(s);
+        } else if (s->kind == SESSION_HTTP && s->http->awaits_pause) {
             session_wake(s);
         }
     }

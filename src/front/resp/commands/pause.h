@@ -1,4 +1,5 @@
-/* CLIENT PAUSE on one node: holds the commands of RESP clients until a time. */
+/* CLIENT PAUSE on one node: holds the commands of RESP clients until a time. HTTP requests on keys
+ * wait for the same pause (front/http/native.c). */
 #ifndef Q_FRONT_RESP_COMMANDS_PAUSE_H
 #define Q_FRONT_RESP_COMMANDS_PAUSE_H
 

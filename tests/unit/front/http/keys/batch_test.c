@@ -2,6 +2,7 @@
  */
 #include "db/transaction.h"
 #include "front/http/keys/batch.h"
+#include "front/resp/commands/pause.h"
 #include "front/stats/command_stats.h"
 #include "unit/front/http_bench.h"
 
@@ -140,12 +141,15 @@ TEST(a_batch_has_one_time_for_all_its_operations)
 
 #define WRITE_THEN_READ "[{\"op\":\"delete\",\"key\":\"a\"},{\"op\":\"get\",\"key\":\"a\"}]"
 
-TEST(a_batch_is_in_the_pipeline_of_its_connection_and_is_no_redis_client)
+TEST(a_batch_waits_for_a_pause_is_in_its_connections_pipeline_and_is_no_redis_client)
 {
     struct bench *bench = bench_new(SESSION_HTTP);
     bench->session->pipeline.orders_by_shard = true; /* Reads and writes then take turns. */
     bench->front.pause = (struct client_pause){.until_ms = UINT64_MAX, .holds_all = true};
     post(bench, "/v1/default", "", WRITE_THEN_READ);
+    EXPECT(bench->node.submitted == 0);
+    pause_end(&bench->front);
+    session_resume(bench->session);
     REQUIRE(bench->node.submitted == 1);
     EXPECT(bench->node.requests[0].request->pipeline == &bench->session->pipeline);
     EXPECT(bench->front.clients.count == 0 && bench->front.listeners[0].requests == 0);
