@@ -238,8 +238,12 @@ Q_NOINLINE bool forward_send(struct router *router, struct node_request *request
                            router->forwarding->users_changed)) {
         return false;
     }
+    const bool is_leaderless = group_is_leaderless(router->groups, request->group);
+    if (is_leaderless && request->token != NULL && request->request.token.size == 0) {
+        request_encode_token(router, request);
+    }
     const bool is_ordered = request->pipeline != NULL && request->only_to == NODE_NONE &&
-                            !group_is_leaderless(router->groups, request->group) &&
+                            !is_leaderless &&
                             (request->order.is_queued || request_is_write(request));
     struct buf *out =
         begin_message(router, request, to, via, is_ordered ? PEER_FORWARD_ORDERED : PEER_FORWARD);

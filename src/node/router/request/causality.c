@@ -44,7 +44,10 @@ struct bytes causality_to_send(const struct router *router,
     }
     struct writer w = writer_of(memory, TOKEN_SIZE_MAX);
     if (group_is_leaderless(router->groups, request->group)) {
-        token_encode(of, &w); /* In case another node has to be asked. */
+        /* With a local replica a forward is rare, and forward_send then adds the token. */
+        if (groups_leaderless(router->groups, request->group) == NULL) {
+            token_encode(of, &w);
+        }
     } else if (request_is_write(request)) {
         const hlc_time stable = router->leaderless->stable_time(router->leaderless_shards);
         struct token dependencies = *of;

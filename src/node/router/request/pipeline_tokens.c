@@ -26,7 +26,7 @@ void pipeline_update_token(struct router *router, struct node_request *request, 
     if (is_behind) {
         token->seen = newest;
     }
-    if (is_behind || was_held) {
+    if ((is_behind || was_held) && request->request.token.size > 0) {
         request_encode_token(router, request);
     }
 }
