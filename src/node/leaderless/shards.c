@@ -339,6 +339,7 @@ static void take_state(struct leaderless_replica *replica, const struct leaderle
     replica->last = state->released;
     replica->gone = state->gone;
     replica->newest = state->newest;
+    replica->newest_merged = state->newest;
     replica->knows_newest = state->knows_newest;
     replica_life_init(&replica->life, !state->is_new, state->needs_resync, state->filled);
     replica->resume.current = state->resume;

@@ -100,6 +100,7 @@ struct leaderless_replica {
     /* No version that is logged or stored here is later. Unless `knows_newest`, that holds only for
      * those logged since the start: before cluster version 8, the time was not saved. */
     hlc_time newest;
+    hlc_time newest_merged; /* Likewise, for the writes that are CRDT deltas. */
     bool knows_newest;
     struct shared_question question;
     struct leaderless_replica_low low;

@@ -231,6 +231,7 @@ static void advance_scrub(struct scrub *step, uint64_t next)
     replica->checks.place = next;
     if (!replica->knows_newest) {
         replica->newest = max_u64(replica->newest, step->slice.newest);
+        replica->newest_merged = replica->newest;
         replica->knows_newest = next == 0 && replica->checks.is_whole;
     }
     if (next == 0) {

@@ -89,7 +89,7 @@ void leaderless_replica_answer(struct leaderless_replica *replica,
 bool leaderless_answers_for_all_keys(struct leaderless_replica *replica)
 {
     /* One version from a clock that was far ahead must not hold up the writes of other keys. */
-    return replica->knows_newest && !replica->life.is_cut && !crdt_store_is_used(replica) &&
+    return replica->knows_newest && !replica->life.is_cut && crdt_store_is_stable(replica) &&
            !hlc_is_ahead(replica->newest, leaderless_clock_now_ms(replica->shards),
                          ORIGIN_CLOCK_DRIFT_MS);
 }

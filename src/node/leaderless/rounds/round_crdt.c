@@ -50,10 +50,10 @@ void crdt_store_begin(struct round *round)
     }
 }
 
-bool crdt_store_is_due(const struct leaderless_replica *replica, const struct round *round)
+bool crdt_store_is_due(struct leaderless_replica *replica, const struct round *round)
 {
     struct cover_gap gap;
-    return round->is_addition || crdt_store_is_used(replica) ||
+    return round->is_addition || crdt_store_has_parts(replica, round->key) ||
            round_find_gap(round, replica, &gap);
 }
 

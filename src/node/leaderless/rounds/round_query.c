@@ -4,7 +4,8 @@
  *
  * An overwrite at `quorum` or `all` needs only a time to exceed, and a replica's newest version of
  * any key will do. So the overwrites of a shard share a question for as long as it has not been
- * sent. Each thus gets an answer that was given after it began. */
+ * sent. Each thus gets an answer that was given after it began. An overwrite must also remove the
+ * parts of a CRDT, so a replica answers for all keys only while every replica has its deltas. */
 #include "base/check.h"
 #include "base/err.h"
 #include "node/leaderless/private.h"
@@ -91,7 +92,7 @@ static void begin_query(struct round *round, struct leaderless_replica *replica)
         replica_set_add(&round->cut, ctx->self);
     }
     round->past.wants_values =
-        stored.size <= SMALL_VALUE_SIZE && (!is_overwrite(round) || crdt_store_is_used(replica));
+        stored.size <= SMALL_VALUE_SIZE && (!is_overwrite(round) || stored.is_merged);
     round->past_size = stored.size;
     round->past_stage = QUERY_ASKING;
 }

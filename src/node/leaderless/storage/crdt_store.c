@@ -144,6 +144,42 @@ bool crdt_store_is_used(const struct leaderless_replica *replica)
            replica->merged_until > replica->machine.meta.applied_index;
 }
 
+bool crdt_store_is_stable(const struct leaderless_replica *replica)
+{
+    return !crdt_store_is_used(replica) ||
+           (replica->newest_merged <= replica->shards->stable.time && !replica->life.needs_resync);
+}
+
+static bool is_more_than_text(const struct leaderless_record *record)
+{
+    if (!record->is_merged) {
+        return false;
+    }
+    const struct crdt crdt = read_sound(record->value);
+    return !crdt_is_text(&crdt);
+}
+
+bool crdt_store_has_parts(struct leaderless_replica *replica, struct bytes key)
+{
+    struct leaderless_record record;
+    raft_index at = replica->machine.meta.applied_index;
+    while (at < replica->merged_until && leaderless_log_next_record(replica, key, &at, &record)) {
+        if (is_more_than_text(&record)) {
+            return true;
+        }
+    }
+    if (replica->machine.meta.list_count == 0) {
+        return false;
+    }
+    struct stored_version stored;
+    if (stored_read(&replica->machine, key, &stored) != Q_OK) {
+        return true;
+    }
+    const bool has_parts = is_more_than_text(&stored.record);
+    stored_release(&replica->machine, &stored);
+    return has_parts;
+}
+
 bool crdt_store_newest_is_set_or_del(const struct leaderless_record *record)
 {
     if (!record->is_merged) {
@@ -159,7 +195,8 @@ struct crdt_stored crdt_stored_of(struct leaderless_replica *replica, struct byt
     struct crdt_stored found = {0};
     const int err = stored_read(&replica->machine, key, &stored);
     if (err == Q_OK) {
-        found = (struct crdt_stored){stored.record.version.dot.hlc, stored.record.value.size};
+        found = (struct crdt_stored){stored.record.version.dot.hlc, stored.record.value.size,
+                                     stored.record.is_merged};
         stored_release(&replica->machine, &stored);
     }
     node_check_read(replica->ctx, err);

@@ -194,6 +194,7 @@ static struct leaderless_entry *add_entry(struct leaderless_replica *replica,
         replica->newest = max_u64(replica->newest, entry->dot.hlc);
         if (leaderless_record_merges(payload_bytes(payload))) {
             replica->merged_until = replica->last;
+            replica->newest_merged = max_u64(replica->newest_merged, entry->dot.hlc);
         }
     }
     return entry;

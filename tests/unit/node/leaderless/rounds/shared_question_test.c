@@ -1,9 +1,11 @@
 /* Quorum overwrites share a question, and are still stamped above every acknowledged version. */
 #include "base/err.h"
 #include "core/leaderless/rounds/query_phase.h"
+#include "db/machine/versions.h"
 #include "harness/loose_world.h"
 #include "harness/node_inside.h"
 #include "node/leaderless/private.h"
+#include "node/leaderless/storage/crdt_store.h"
 
 #include <stdio.h>
 
@@ -109,12 +111,28 @@ static hlc_time repair_from_fast_clock(uint64_t ahead_ms)
     return time;
 }
 
-static void empty_log_and_restart(node_id at)
+/* Counts the members of "k", also those that a string hides. */
+static size_t members_at(node_id at)
+{
+    struct stored_version stored;
+    struct crdt_view view;
+    REQUIRE(stored_read(&replica_at(at)->machine, bytes_of_text("k"), &stored) == Q_OK);
+    crdt_store_view(&stored.record, 0, &view);
+    stored_release(&replica_at(at)->machine, &stored);
+    return view.member_count;
+}
+
+static void empty_log(node_id at)
 {
     struct engine *engine = world.places[at].engine;
     REQUIRE(engine->ops->flush(engine, true) == Q_OK);
     leaderless_log_release(replica_at(at), replica_at(at)->last);
     root_run_for(&world, 5);
+}
+
+static void empty_log_and_restart(node_id at)
+{
+    empty_log(at);
     world_crash(&world, at, 0);
     root_start(&world, at);
     root_run_for(&world, 100);
@@ -196,7 +214,7 @@ TEST(writes_ask_for_their_keys_at_once_if_only_the_peer_has_a_crdt)
     const uint64_t began_ms = world.now_ms;
     EXPECT(set_batch() >= WRITES);
     EXPECT(world.now_ms - began_ms < QUERY_PHASE_RETRY_MS);
-    EXPECT(loose_holds(2, LEVEL_ALL, "k", "new"));
+    EXPECT(loose_holds(2, LEVEL_ALL, "k", "new") && members_at(2) == 0);
     loose_close();
 }
 
@@ -221,5 +239,47 @@ TEST(a_replica_that_has_not_saved_the_time_learns_it_by_comparing)
     scrub_schedule(replica_at(2));
     root_run_for(&world, 3000);
     EXPECT(set_batch() == 1 && told_time == time);
+    loose_close();
+}
+
+TEST(strings_beside_a_set_stay_plain_and_share_a_question_once_the_set_is_stable)
+{
+    open_cluster(CLUSTER_VERSION_MAX);
+    REQUIRE(loose_run(2, OP_SADD, LEVEL_ALL, "set", "member")->kind == REPLY_INTEGER);
+    root_run_for(&world, 1000);
+    for (int batch = 0; batch < 2; batch++) {
+        EXPECT(set_batch() == 1);
+    }
+    for (node_id at = 1; at <= 3; at++) {
+        EXPECT(replica_at(at)->machine.meta.list_count == 1);
+    }
+    loose_close();
+}
+
+TEST(a_write_that_shares_a_question_removes_the_members_of_a_stable_set)
+{
+    open_cluster(CLUSTER_VERSION_MAX);
+    REQUIRE(loose_run(2, OP_SADD, LEVEL_ALL, "k", "member")->kind == REPLY_INTEGER);
+    root_run_for(&world, 1000);
+    EXPECT(set_batch() == 1);
+    EXPECT(members_at(2) == 0);
+    loose_close();
+}
+
+TEST(a_restart_does_not_hide_a_set_that_a_replica_lacks)
+{
+    open_cluster(CLUSTER_VERSION_MAX);
+    loose_cut_off(3, true);
+    REQUIRE(loose_run(1, OP_SADD, LEVEL_ONE, "k", "member")->kind == REPLY_INTEGER);
+    root_run_for(&world, 100);
+    empty_log(2);
+    world_crash(&world, 2, 0);
+    root_start(&world, 2);
+    REQUIRE(replica_at(2)->first > replica_at(2)->last);
+    root_run_for(&world, 3000);
+    EXPECT(!leaderless_answers_for_all_keys(replica_at(2)));
+    loose_cut_off(3, false);
+    root_run_for(&world, 5000);
+    EXPECT(set_batch() == 1);
     loose_close();
 }
