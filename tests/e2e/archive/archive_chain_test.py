@@ -1,7 +1,8 @@
 #!/usr/bin/python3
 """The archive as a chain: spans, lost catalogs, rival writers, upgrades and counts of requests."""
-# takes: 60 s
+# takes: 70 s
 # time limit: 600 s
+import concurrent.futures
 import itertools
 import json
 import re
@@ -14,6 +15,7 @@ from harness import (QUORATE, Resp, Serve, case, contains, equal, expect, http_g
                      main, note, record_limit, run, settled, wait_until)
 from helpers import old_clusters, released
 from helpers.archiver import LIMIT_S, Archiver, now_ms, time_text, url_of
+from helpers.following import Relay
 from helpers.s3_mock import error
 from helpers.s3_servers import MockS3
 from helpers.skewed_clocks import Skewed, wall_clock_env
@@ -110,6 +112,51 @@ def unseen_step():
         with archiver:
             archiver.wait_for_message("clock went back")
         contains(archiver.restore(corrected_ms, "--verify-only", code=1), "--span")
+
+
+@case("an archiver that stops beside writers ends all shards at one moment")
+def stop_beside_writers():
+    """Each writer increments its counters in turn, so at any moment they descend by at most 1."""
+    counters = [[f"w{writer}:{place}" for place in range(8)] for writer in range(6)]
+    is_done = threading.Event()
+
+    def increment(keys):
+        with Resp(cluster.resp(1), LIMIT_S) as client:
+            for key in itertools.cycle(keys):
+                if is_done.is_set():
+                    return
+                client.ok("INCR", key)
+
+    def delay(request):
+        """Lets the writers go on between the reads of two nodes."""
+        if b"/v1/cluster/log" in request:
+            time.sleep(0.05)
+
+    with Serve(3, ["--shards", 6, "--replication", 1]) as cluster, \
+            concurrent.futures.ThreadPoolExecutor(6) as pool:
+        cluster.start_all()
+        relays = [Relay(cluster.http(node), delay) for node in cluster.all_nodes()]
+        archiver = Archiver({"QUORATE_URL": ",".join(f"http://{one.address}" for one in relays)})
+        for attempt in range(2):
+            is_done.clear()
+            with archiver:
+                writers = [pool.submit(increment, keys) for keys in counters]
+                try:
+                    archiver.catch_up()
+                    archiver.stop()
+                finally:
+                    is_done.set()
+            for writer in writers:
+                writer.result(LIMIT_S)
+            archiver.restore("latest", "--keyspace", "default", "--as", f"copy{attempt}", *ONE_SHARD)
+            with Resp(cluster.resp(1), LIMIT_S) as client:
+                client.ok("SELECT", f"copy{attempt}")
+                for keys in counters:
+                    counts = [int(value or 0) for value in client.ok("MGET", *keys)]
+                    expect(counts == sorted(counts, reverse=True) and counts[0] > 0 and
+                           counts[0] - counts[-1] <= 1, counts)
+                client.ok("SELECT", 0)
+                client.ok("FLUSHDB")
 
 
 @case("an archive without its catalogs is restored and rebuilt, and its end is called unproven")

@@ -217,6 +217,41 @@ static void follow_logs(struct archiver *archiver)
     }
 }
 
+/* Returns whether every shard's log was read to its end before `end_ms`. */
+static bool read_to_end(struct archiver *archiver, uint64_t end_ms)
+{
+    bool has_more = true;
+    bool has_advanced = false;
+    while (has_more && !archiver->has_failed && clock_monotonic_ms() < end_ms) {
+        has_more = read_logs(archiver);
+        has_advanced |= archiver->has_advanced;
+    }
+    return !has_more && has_advanced;
+}
+
+/* Reads the rest of the logs. A restore of `latest` replays all of it, and the nodes are read one
+ * after another, so the logs must not grow meanwhile. If a second reading shows that they do, a
+ * third one runs in a write pause. Where that is impossible, as while a shard has no majority, the
+ * logs end at different moments. */
+static void read_to_one_moment(struct archiver *archiver)
+{
+    const uint64_t end_ms = clock_monotonic_ms() + STOP_MS;
+    /* The pause would stall the other shards while it waits for one that does not answer. */
+    if (!read_to_end(archiver, end_ms) || archiver->map->shard_count < 2) {
+        return;
+    }
+    const uint64_t change_count = archiver->catalog->end.change_count;
+    (void)read_to_end(archiver, end_ms); /* Only new changes matter. */
+    struct remote_snapshot_pause pause;
+    if (archiver->has_failed || archiver->catalog->end.change_count == change_count ||
+        remote_snapshot_pause_begin(&archiver->snapshots, 0, 1, &pause) != Q_OK) {
+        return;
+    }
+    /* After a failure of either call, the archive still has all that was read. */
+    (void)read_to_end(archiver, clock_monotonic_ms() + STOP_MS);
+    (void)remote_snapshot_pause_end(&archiver->snapshots, &pause);
+}
+
 /* Archives what was written before the signal, as far as the nodes serve it in time. */
 static void stop(struct archiver *archiver)
 {
@@ -231,11 +266,7 @@ static void stop(struct archiver *archiver)
         (void)poll(NULL, 0, SLICE_MS);
         archiver_finish_job(archiver);
     }
-    const uint64_t end_ms = clock_monotonic_ms() + STOP_MS;
-    for (bool has_more = true;
-         has_more && !archiver->has_failed && clock_monotonic_ms() < end_ms;) {
-        has_more = read_logs(archiver);
-    }
+    read_to_one_moment(archiver);
     char time[ARCHIVE_TIME_SIZE];
     if (!archiver_commit(archiver)) {
         if (archiver->committed_ms != 0) {
