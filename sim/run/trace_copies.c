@@ -68,6 +68,28 @@ static void print_receipts(struct bytes receipts, struct buf *out)
     }
 }
 
+static void print_digests(struct bytes items, struct buf *out)
+{
+    struct reader r = reader_of(items);
+    struct leaderless_digest digest;
+    buf_append_text(out, "do you have the same");
+    while (leaderless_digest_next(&r, &digest)) {
+        buf_append_format(out, " (%" PRIu64 ") %u@", digest.request, digest.dot.origin);
+        print_time(out, digest.dot.hlc);
+    }
+}
+
+static void print_verdicts(struct bytes items, struct buf *out)
+{
+    struct reader r = reader_of(items);
+    struct leaderless_verdict verdict;
+    buf_append_text(out, "I have");
+    while (leaderless_verdict_next(&r, &verdict)) {
+        buf_append_format(out, " (%" PRIu64 ") %s", verdict.request,
+                          verdict.is_same ? "the same" : "another");
+    }
+}
+
 static void print_message(const struct leaderless_message *m,
                           const struct origin_operation *operations,
                           struct buf *out)
@@ -96,6 +118,8 @@ static void print_message(const struct leaderless_message *m,
         buf_append_format(out, "I have it (%" PRIu64 ")", m->request);
         return;
     case LEADERLESS_MSG_APPLIED: print_receipts(m->receipts, out); return;
+    case LEADERLESS_MSG_DIGESTS: print_digests(m->items, out); return;
+    case LEADERLESS_MSG_VERDICTS: print_verdicts(m->items, out); return;
     case LEADERLESS_MSG_ASK: print_question(m, "what is", out); return;
     case LEADERLESS_MSG_ANSWER:
         buf_append_format(out, "it is (%" PRIu64 ") ", m->request);

@@ -302,6 +302,8 @@ static void take(struct equals *equals,
     case LEADERLESS_MSG_COMPARE:
     case LEADERLESS_MSG_COMPARED: EQUALS_CHECK(equals, false, "nobody compares"); return;
     case LEADERLESS_MSG_APPLIED: EQUALS_CHECK(equals, false, "nobody asks for receipts"); return;
+    case LEADERLESS_MSG_DIGESTS:
+    case LEADERLESS_MSG_VERDICTS: EQUALS_CHECK(equals, false, "every read is a full one"); return;
     }
 }
 

@@ -15,6 +15,8 @@
  *   COMPARE    number 4, asks 1, place 8, next 8, low 8, hash 8
  *   COMPARED   number 4, done 1, next 8, V, count 4, records: size 4 and record each
  *   APPLIED    receipts: time 8, flags 1 (1: an unused dot follows, 2: unused) each
+ *   DIGESTS    request 8, group 4, dot, key size 4, key, head size 4, head each
+ *   VERDICTS   request 8, same 1 each
  *
  * A RANGE with `asks` has the kind byte 14, and an ANSWER with `is_cut` has 17. With `is_shared`,
  * an ASK has 18 and an ANSWER 19.
@@ -215,6 +217,8 @@ void leaderless_message_encode(const struct leaderless_message *message, struct 
     case LEADERLESS_MSG_COMPARE: write_question(message, w); return;
     case LEADERLESS_MSG_COMPARED: write_comparison(message, w); return;
     case LEADERLESS_MSG_APPLIED: write_bytes(w, message->receipts); return;
+    case LEADERLESS_MSG_DIGESTS:
+    case LEADERLESS_MSG_VERDICTS: write_bytes(w, message->items); return;
     }
     Q_CHECK(false);
 }
@@ -273,6 +277,75 @@ static bool read_flag(struct reader *r)
 static bool is_key(struct bytes key)
 {
     return key.size > 0 && key.size <= KEY_SIZE_MAX;
+}
+
+void leaderless_digest_encode(const struct leaderless_digest *digest, struct writer *w)
+{
+    write_u64(w, digest->request);
+    write_u32(w, digest->group);
+    write_dot(w, digest->dot);
+    write_sized(w, digest->key);
+    write_sized(w, digest->head);
+}
+
+void leaderless_verdict_encode(struct leaderless_verdict verdict, struct writer *w)
+{
+    write_u64(w, verdict.request);
+    write_u8(w, verdict.is_same);
+}
+
+bool leaderless_digest_next(struct reader *r, struct leaderless_digest *out_digest)
+{
+    if (r->failed || reader_left(r) == 0) {
+        return false;
+    }
+    out_digest->request = read_u64(r);
+    out_digest->group = read_u32(r);
+    out_digest->dot = read_dot(r);
+    out_digest->key = read_sized(r);
+    out_digest->head = read_sized(r);
+    r->failed = r->failed || !is_key(out_digest->key);
+    return !r->failed;
+}
+
+bool leaderless_verdict_next(struct reader *r, struct leaderless_verdict *out_verdict)
+{
+    if (r->failed || reader_left(r) == 0) {
+        return false;
+    }
+    out_verdict->request = read_u64(r);
+    out_verdict->is_same = read_flag(r);
+    return !r->failed;
+}
+
+bool leaderless_digest_matches(const struct leaderless_digest *digest,
+                               const struct leaderless_record *record)
+{
+    if (dot_compare(digest->dot, record->version.dot) != 0) {
+        return false;
+    }
+    if (!record->is_merged || digest->head.size == 0) {
+        return !record->is_merged && digest->head.size == 0;
+    }
+    struct crdt theirs;
+    struct crdt ours;
+    return crdt_read(digest->head, &theirs) && crdt_read(record->value, &ours) &&
+           vector_dominates(&theirs.seen, &ours.seen) && vector_dominates(&ours.seen, &theirs.seen);
+}
+
+/* Reads the rest of a DIGESTS or VERDICTS, which must hold at least one item. */
+static struct bytes read_items(struct reader *r, enum leaderless_message_kind kind)
+{
+    const struct bytes in = bytes_of(r->at, reader_left(r));
+    struct leaderless_digest digest;
+    struct leaderless_verdict verdict;
+    r->failed = r->failed || in.size == 0;
+    bool has_more = true;
+    while (has_more) {
+        has_more = kind == LEADERLESS_MSG_DIGESTS ? leaderless_digest_next(r, &digest)
+                                                  : leaderless_verdict_next(r, &verdict);
+    }
+    return in;
 }
 
 /* Reads the rest of the input: nothing, a whole record, or with `may_be_head` its head. */
@@ -421,6 +494,8 @@ static void read_fields(struct reader *r, struct leaderless_message *message)
         read_vector(r, &message->applied);
         return;
     case LEADERLESS_MSG_APPLIED: message->receipts = read_receipts(r); return;
+    case LEADERLESS_MSG_DIGESTS:
+    case LEADERLESS_MSG_VERDICTS: message->items = read_items(r, message->kind); return;
     }
     Q_CHECK(false);
 }
@@ -452,7 +527,8 @@ static bool read_head(struct reader *r, struct leaderless_message *message)
         message->is_shared = !message->is_cut;
         return true;
     }
-    if (kind < LEADERLESS_MSG_RANGE || kind > KIND_RANGE_ASKS || has_since(kind)) {
+    const bool has_items = kind == LEADERLESS_MSG_DIGESTS || kind == LEADERLESS_MSG_VERDICTS;
+    if (!has_items && (kind < LEADERLESS_MSG_RANGE || kind > KIND_RANGE_ASKS || has_since(kind))) {
         return false;
     }
     message->asks = kind == KIND_RANGE_ASKS;

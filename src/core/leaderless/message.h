@@ -49,8 +49,31 @@ enum leaderless_message_kind {
     LEADERLESS_MSG_COMPARE = 11,
     LEADERLESS_MSG_COMPARED = 12,
     /* These writes of the receiver are durable in the sender's state. */
-    LEADERLESS_MSG_APPLIED = 13
+    LEADERLESS_MSG_APPLIED = 13,
+    /* DIGESTS asks, for reads of any shards, whether the receiver has the same versions as the
+     * sender. VERDICTS answers each. They are about group 0, and need cluster version 8. */
+    LEADERLESS_MSG_DIGESTS = 20,
+    LEADERLESS_MSG_VERDICTS = 21
 };
+
+/* An item of DIGESTS: the version of a key that a read has found. */
+struct leaderless_digest {
+    uint64_t request; /* The id of the read's round. */
+    group_id group;
+    struct dot dot; /* Zeroed = the sender has nothing for the key. */
+    struct bytes key;
+    struct bytes head; /* From leaderless_record_head; empty unless the value is a CRDT. */
+};
+
+/* An item of VERDICTS. */
+struct leaderless_verdict {
+    uint64_t request;
+    bool is_same;
+};
+
+/* Encoded sizes; that of a digest is without its key and head. */
+#define LEADERLESS_DIGEST_SIZE  32
+#define LEADERLESS_VERDICT_SIZE 9
 
 /* A receipt is the entry for one write in an APPLIED, and means the same as a CONFIRMED. */
 #define LEADERLESS_RECEIPT_SIZE 9
@@ -89,6 +112,7 @@ struct leaderless_message {
     struct bytes key;
     struct bytes record;   /* Empty = none. Decoded messages have valid ones only. */
     struct bytes receipts; /* APPLIED: one or more. */
+    struct bytes items;    /* DIGESTS, VERDICTS: one or more. */
     struct bytes since;    /* FETCH, STATE: from leaderless_since_encode. */
 };
 
@@ -99,7 +123,7 @@ struct bytes leaderless_since_encode(const struct vector *since,
 /* Cannot fail for the field of a decoded FETCH or STATE. */
 struct vector leaderless_since_decode(struct bytes since);
 
-/* Encoded size without key, record, receipts, since and operations. */
+/* Encoded size without key, record, receipts, items, since and operations. */
 #define LEADERLESS_MESSAGE_HEAD_MAX (80 + 12 * VECTOR_MAX)
 void leaderless_message_encode(const struct leaderless_message *message, struct writer *w);
 /* Appends one operation of a RANGE, or one record of a STATE or COMPARED, as size 4 | record. Call
@@ -109,6 +133,14 @@ void leaderless_operation_encode(const struct origin_operation *operation, struc
 void leaderless_receipt_encode(hlc_time time, struct writer *w);
 /* Reads the next receipt. Returns false at the end, or on malformed input (r->failed). */
 bool leaderless_receipt_next(struct reader *r, hlc_time *out_time);
+void leaderless_digest_encode(const struct leaderless_digest *digest, struct writer *w);
+void leaderless_verdict_encode(struct leaderless_verdict verdict, struct writer *w);
+/* These two read the next item, and fail like leaderless_receipt_next. */
+bool leaderless_digest_next(struct reader *r, struct leaderless_digest *out_digest);
+bool leaderless_verdict_next(struct reader *r, struct leaderless_verdict *out_verdict);
+/* Whether the digest names this version: the same write, and for a CRDT the same set of writes. */
+bool leaderless_digest_matches(const struct leaderless_digest *digest,
+                               const struct leaderless_record *record);
 
 /* Returns Q_EPROTO if the message is malformed (unknown kind, missing or extra bytes, a range that
  * is invalid or has operations of another origin), and Q_ETOOBIG if it has more than

@@ -27,6 +27,7 @@ struct leaderless_shards_peer {
     /* The peer's writes stay hidden until then (replication/delayed_writes.h). */
     uint64_t resumes_at_ms;
     struct buf said;       /* Messages that are batched for the peer. */
+    struct buf digests;    /* Items of the next DIGESTS to the peer. */
     struct list said_link; /* In shards->talking. */
     /* How much of the peer's current silence passed while this node was not isolated. */
     uint64_t confirmed_silence_ms;
@@ -188,6 +189,10 @@ uint64_t leaderless_shards_push_deadline(const struct leaderless_shards *shards)
 
 /* outbox.c */
 extern const struct pieces_path LEADERLESS_PIECES_PATH;
+/* Queues the digest of a read. All those of a turn go to the peer together. */
+void leaderless_send_digest(struct leaderless_shards *shards,
+                            node_id to,
+                            const struct leaderless_digest *digest);
 /* Whether `message` repeats a request whose large answer is still being sent in pieces. */
 bool leaderless_is_being_answered(const struct leaderless_shards *shards,
                                   node_id from,
@@ -209,6 +214,13 @@ void leaderless_asked_to_confirm(struct leaderless_replica *replica,
 /* Answers the held confirmation requests whose write has arrived. */
 void leaderless_answer_held(struct leaderless_replica *replica);
 void leaderless_drop_held(struct leaderless_replica *replica);
+/* Advances the replica's own entry in its version vector to the present, which a reader's causal
+ * token may require. */
+void leaderless_replica_beat(struct leaderless_replica *replica);
+/* Answers the items of a peer's DIGESTS. */
+void leaderless_answer_digests(struct leaderless_shards *shards,
+                               node_id from,
+                               struct bytes digests);
 /* Handles a peer's request for the version of a key. */
 void leaderless_replica_asked(struct leaderless_replica *replica,
                               node_id from,

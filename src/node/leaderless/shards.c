@@ -614,5 +614,6 @@ void leaderless_shards_peer_freed(struct peer *peer)
 {
     list_remove(&peer->leaderless->said_link);
     buf_deinit(&peer->leaderless->said);
+    buf_deinit(&peer->leaderless->digests);
     heap_free(peer->leaderless);
 }

@@ -105,7 +105,10 @@ enum forward_status {
      * FORWARD_TIMED and what follows it. */
     FORWARD_HEAVIEST = 8,
     /* The keys of a read have not changed since the time that it names. Another status follows. */
-    FORWARD_UNCHANGED = 9
+    FORWARD_UNCHANGED = 9,
+    /* The value of a GET is the one that its origin has (router/forward/own_copy.h). Another status
+     * follows, whose reply is the offered time, u64. */
+    FORWARD_SAME = 10
 };
 
 /* One piece of a snapshot stream; data follows it to the end of the body. */

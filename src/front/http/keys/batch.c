@@ -84,6 +84,7 @@ void batch_note(struct batch *batch,
 void batch_answer(struct http_session *http, struct batch *batch)
 {
     struct buf body = {0};
+    (void)buf_reserve(&body, batch->results_size + batch->count + sizeof "{\"results\":[]}\n");
     buf_append_text(&body, "{\"results\":[");
     for (size_t i = 0; i < batch->count; i++) {
         buf_append_text(&body, i > 0 ? "," : "");

@@ -8,6 +8,8 @@
 
 /* Maximum bytes of messages batched for one peer, unless a single message is larger. */
 #define SAID_SIZE_MAX ((size_t)1024 * 1024)
+/* Digests are sent once they have this size, so that a peer's turn for them stays short. */
+#define DIGESTS_SIZE_MAX ((size_t)16 * 1024)
 
 const struct pieces_path LEADERLESS_PIECES_PATH = {.is_leaderless = true};
 
@@ -25,11 +27,29 @@ static void flush_peer(struct leaderless_shards *shards, struct peer *peer)
     buf_recycle(&peer->leaderless->said, 2 * SAID_SIZE_MAX);
 }
 
+static void send_digests(struct leaderless_shards *shards, struct peer *peer)
+{
+    struct buf *digests = &peer->leaderless->digests;
+    if (buf_size(digests) == 0) {
+        return;
+    }
+    struct reader first = reader_of(buf_bytes(digests));
+    const struct leaderless_message message = {
+        .kind = LEADERLESS_MSG_DIGESTS,
+        .map_version = shards->ctx->view.map->version,
+        .request = read_u64(&first), /* Identifies the message if it is sent in pieces. */
+        .items = buf_bytes(digests)};
+    (void)leaderless_send(shards, peer->id, 0, &message, 0); /* Reads time out if it is lost. */
+    buf_recycle(digests, 2 * DIGESTS_SIZE_MAX);
+}
+
 void leaderless_shards_flush(struct leaderless_shards *shards)
 {
     struct list *link = list_first(&shards->talking);
     while (link != NULL) {
-        flush_peer(shards, LIST_ITEM(link, struct leaderless_shards_peer, said_link)->peer);
+        struct peer *peer = LIST_ITEM(link, struct leaderless_shards_peer, said_link)->peer;
+        send_digests(shards, peer);
+        flush_peer(shards, peer);
         link = list_first(&shards->talking);
     }
 }
@@ -73,7 +93,7 @@ struct buf *leaderless_send(struct leaderless_shards *shards,
                             size_t tail_size)
 {
     const size_t most = LEADERLESS_MESSAGE_HEAD_MAX + message->key.size + message->record.size +
-                        message->receipts.size + message->since.size;
+                        message->receipts.size + message->items.size + message->since.size;
     const bool is_large = pieces_are_needed(shards->links, most + tail_size);
     shards->frame_count += is_large;
     struct buf *out =
@@ -106,6 +126,25 @@ struct buf *leaderless_send_bytes(struct leaderless_shards *shards,
         buf_append_uint(out, group, 4);
     }
     return out;
+}
+
+void leaderless_send_digest(struct leaderless_shards *shards,
+                            node_id to,
+                            const struct leaderless_digest *digest)
+{
+    if (said_to(shards, to) == NULL) {
+        return;
+    }
+    struct peer *peer = links_peer(shards->links, to);
+    struct buf *digests = &peer->leaderless->digests;
+    const size_t size = LEADERLESS_DIGEST_SIZE + digest->key.size + digest->head.size;
+    struct writer w = writer_of(buf_reserve(digests, size), size);
+    leaderless_digest_encode(digest, &w);
+    Q_CHECK(!w.failed);
+    buf_added(digests, size);
+    if (buf_size(digests) >= DIGESTS_SIZE_MAX) {
+        send_digests(shards, peer);
+    }
 }
 
 bool leaderless_is_being_answered(const struct leaderless_shards *shards,

@@ -8,6 +8,7 @@
 #include "db/machine/versions.h"
 #include "node/context/context.h"
 #include "node/context/log_memory.h"
+#include "node/groups/groups.h"
 #include "node/leaderless/hints/hints.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/rounds/rounds.h"
@@ -20,6 +21,11 @@
 #define HELD_MS  1000
 /* Maximum bytes of receipts in one message. */
 #define RECEIPTS_SIZE_MAX 2048
+/* Digests that are looked up together, and the longest key among them that is prefetched. */
+#define DIGESTS_AT_ONCE    16
+#define PREFETCHED_KEY_MAX 112
+/* Maximum verdicts in one message. */
+#define VERDICTS_MAX ((size_t)16 * DIGESTS_AT_ONCE)
 
 struct held {
     struct list link;
@@ -119,6 +125,14 @@ static bool is_up_to_date(const struct leaderless_replica *replica,
     return shard != NULL && question->map_version >= shard->changed;
 }
 
+void leaderless_replica_beat(struct leaderless_replica *replica)
+{
+    hlc_time time = 0;
+    if (leaderless_has_state(replica) && leaderless_clock_stamp(replica->shards, 0, &time)) {
+        leaderless_heartbeat(&replica->core, time);
+    }
+}
+
 void leaderless_replica_asked(struct leaderless_replica *replica,
                               node_id from,
                               const struct leaderless_message *question)
@@ -128,16 +142,76 @@ void leaderless_replica_asked(struct leaderless_replica *replica,
         (void)leaderless_replica_repair(replica, question->record, &answer_to);
         return;
     }
-    /* A heartbeat advances the version vector to the present, which the reader's causal token may
-     * require. */
-    hlc_time time = 0;
-    if (leaderless_has_state(replica) && leaderless_clock_stamp(replica->shards, 0, &time)) {
-        leaderless_heartbeat(&replica->core, time);
-    }
+    leaderless_replica_beat(replica);
     if (question->is_shared && leaderless_answers_for_all_keys(replica)) {
         answer_for_all_keys(replica, &answer_to);
     } else {
         leaderless_replica_answer(replica, &answer_to, question->key, question->asks);
+    }
+}
+
+/* A replica whose answer might not count toward a quorum says no, and is then asked in full. */
+static bool has_same_version(struct leaderless_shards *shards,
+                             const struct leaderless_digest *digest)
+{
+    struct leaderless_replica *replica = groups_leaderless(shards->groups, digest->group);
+    if (replica == NULL || !leaderless_has_state(replica) || replica->life.is_cut) {
+        return false;
+    }
+    struct stored_version stored;
+    const int err = stored_read(&replica->machine, digest->key, &stored);
+    if (err != Q_OK) {
+        node_check_read(shards->ctx, err);
+        return false;
+    }
+    const bool is_same = leaderless_digest_matches(digest, &stored.record);
+    stored_release(&replica->machine, &stored);
+    return is_same;
+}
+
+/* Appends the verdicts on the next digests. Their rows are prefetched, so that the cache misses
+ * overlap. */
+static void judge_digests(struct leaderless_shards *shards, struct reader *r, struct writer *w)
+{
+    struct leaderless_digest digests[DIGESTS_AT_ONCE];
+    uint8_t rooms[DIGESTS_AT_ONCE][STORAGE_KEY_PREFIX_SIZE + PREFETCHED_KEY_MAX];
+    struct bytes rows[DIGESTS_AT_ONCE];
+    size_t count = 0;
+    size_t row_count = 0;
+    while (count < DIGESTS_AT_ONCE && leaderless_digest_next(r, &digests[count])) {
+        const struct leaderless_digest *digest = &digests[count];
+        if (digest->key.size <= PREFETCHED_KEY_MAX) {
+            rows[row_count++] =
+                storage_key_into(rooms[count], digest->group, key_place(digest->key), digest->key);
+        }
+        count++;
+    }
+    Q_CHECK(!r->failed); /* Validated with the message. */
+    if (row_count > 1) {
+        engine_prefetch(shards->ctx->engine, rows, row_count);
+    }
+    for (size_t i = 0; i < count; i++) {
+        const bool is_same = has_same_version(shards, &digests[i]);
+        leaderless_verdict_encode((struct leaderless_verdict){digests[i].request, is_same}, w);
+    }
+}
+
+void leaderless_answer_digests(struct leaderless_shards *shards, node_id from, struct bytes digests)
+{
+    struct reader r = reader_of(digests);
+    while (reader_left(&r) > 0 && shards->ctx->failure == Q_OK) {
+        uint8_t verdicts[VERDICTS_MAX * LEADERLESS_VERDICT_SIZE];
+        struct writer w = writer_of(verdicts, sizeof verdicts);
+        while (reader_left(&r) > 0 && writer_size(&w) < sizeof verdicts) {
+            judge_digests(shards, &r, &w);
+        }
+        struct reader first = reader_of(bytes_of(verdicts, writer_size(&w)));
+        const struct leaderless_message message = {
+            .kind = LEADERLESS_MSG_VERDICTS,
+            .map_version = shards->ctx->view.map->version,
+            .request = read_u64(&first), /* Identifies the message if it is sent in pieces. */
+            .items = bytes_of(verdicts, writer_size(&w))};
+        (void)leaderless_send(shards, from, 0, &message, 0); /* Reads time out if it is lost. */
     }
 }
 

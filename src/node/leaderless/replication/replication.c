@@ -549,7 +549,9 @@ static void take_for_replica(struct leaderless_replica *replica,
     case LEADERLESS_MSG_ANSWER: rounds_answered(shards, from, message); return;
     case LEADERLESS_MSG_COMPARE: scrub_asked(replica, from, message); return;
     case LEADERLESS_MSG_COMPARED: scrub_answered(replica, from, message, operations); return;
-    case LEADERLESS_MSG_STABLE: return;
+    case LEADERLESS_MSG_STABLE:
+    case LEADERLESS_MSG_DIGESTS:
+    case LEADERLESS_MSG_VERDICTS: return;
     }
 }
 
@@ -567,6 +569,10 @@ static bool take_message(struct leaderless_shards *shards,
     struct leaderless_replica *replica = groups_leaderless(shards->groups, group);
     if (message.kind == LEADERLESS_MSG_STABLE) {
         take_stable(shards, from, &message);
+    } else if (message.kind == LEADERLESS_MSG_DIGESTS) {
+        leaderless_answer_digests(shards, from, message.items);
+    } else if (message.kind == LEADERLESS_MSG_VERDICTS) {
+        rounds_take_verdicts(shards, from, &message);
     } else if (replica == NULL && message.kind == LEADERLESS_MSG_REPORT &&
                (message.applied.count > 0 || !message.is_done) &&
                group_is_leaderless(shards->groups, group) &&

@@ -20,6 +20,17 @@
 /* Progress of the query phase, the read that may precede a write. */
 enum query_stage { QUERY_NOT_STARTED, QUERY_ASKING, QUERY_DONE };
 
+/* Progress of the digest read, with which a read begins (round_digest.c). */
+enum digest_stage { DIGEST_NOT_STARTED, DIGEST_ASKING, DIGEST_CONFIRMED, DIGEST_GIVEN_UP };
+
+struct digest_read {
+    uint64_t map_version; /* Of the map by which the peers were chosen. */
+    uint64_t until_ms;    /* The peers' verdicts are awaited until then. */
+    size_t awaited_count;
+    node_id awaited[REPLICAS_MAX];
+    struct vector applied; /* The local replica's version vector when the key was read. */
+};
+
 struct round {
     struct list link;           /* In rounds->open. */
     struct hash_link id_link;   /* In rounds->by_number. */
@@ -60,11 +71,15 @@ struct round {
     uint64_t values_asked_ms; /* When the query phase last asked for values; 0 = never. */
     struct round_scan *scan;  /* Owned. State of a SCAN, once its initial read is done. */
     struct replica_set cut;   /* The replicas that have answered with `is_cut`. */
-    struct payload *answers[REPLICAS_MAX]; /* Newest record from each of read.places, or NULL. */
-    /* `read` is for reads, and `past` is a write's query phase. They come last because they are
-     * large and not initialised until used. A write's allocation has no room for `read`. */
+    /* Newest record from each of read->places, or NULL. A digest read has the local one first. */
+    struct payload *answers[REPLICAS_MAX];
+    enum digest_stage digest_stage;
+    bool is_digest_late;     /* A peer has not answered the digest in time. */
+    struct read_round *read; /* Owned. State of a full read; NULL until one begins. */
+    /* `digest` is for reads, and `past` is a write's query phase. They come last because they are
+     * large and not initialised until used. */
     union {
-        struct read_round read;
+        struct digest_read digest;
         struct query_phase past;
     };
 };
@@ -75,6 +90,21 @@ bool round_advance_write(struct round *round);
 bool round_advance_read(struct round *round);
 /* Sends the reply to a successful write. */
 void round_end_write(struct round *round);
+
+/* Returns the encoded record, which the caller owns. */
+struct payload *round_encode_record(const struct leaderless_record *record);
+/* Returns the replicas in the order in which a read asks them. */
+struct holders round_holders_to_ask(const struct round *round);
+/* Ends a read that has chosen `record`, if its turn in the pipeline has come. `seen` is the version
+ * vector of the replicas that were read. Returns true if the round has ended. */
+bool round_end_read(struct round *round,
+                    const struct leaderless_record *record,
+                    const struct vector *seen);
+
+/* round_digest.c: like round_advance_read, until the stage is DIGEST_GIVEN_UP. */
+bool round_advance_digest(struct round *round);
+/* Records a peer's answer to the round's digest. `map_version` is the peer's. */
+void round_take_verdict(struct round *round, node_id from, uint64_t map_version, bool is_same);
 
 /* round_copy.c: returns the timestamp shared by the attempts of a retried write, which this
  * attempt's own timestamp must exceed; 0 = none, or too far ahead. */
@@ -109,6 +139,8 @@ bool round_has_turn(struct round *round, bool *out_is_over);
  */
 void round_pass_turn(struct round *round);
 
+/* Replaces answers[place], and takes ownership of `answer`, which may be NULL. */
+void round_set_answer(struct round *round, size_t place, struct payload *answer);
 /* Indexes the round by its write's timestamp, so that peers' receipts (confirmations) can find
  * it. */
 void round_await_receipts(struct round *round);

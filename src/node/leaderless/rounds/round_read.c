@@ -1,9 +1,11 @@
-/* Coordinates a leaderless read: asks replicas for the key, the local one first, until their
- * answers satisfy the consistency level. */
+/* Coordinates a full leaderless read: asks replicas for the key, the local one first, until their
+ * answers satisfy the consistency level. It follows a digest read that has given up
+ * (round_digest.c). Both end here. */
 #include "base/check.h"
 #include "base/err.h"
 #include "base/mark.h"
 #include "base/min_max.h"
+#include "base/os/heap.h"
 #include "db/machine/versions.h"
 #include "db/reply.h"
 #include "node/groups/disk_space.h"
@@ -17,7 +19,7 @@
 /* The record of the chosen version; one without a version if the key is missing. */
 static struct leaderless_record chosen_record(const struct round *round)
 {
-    const struct read_round *read = &round->read;
+    const struct read_round *read = round->read;
     struct leaderless_record record = {.version = read->chosen};
     for (size_t i = 0; i < read->place_count && version_exists(&read->chosen); i++) {
         const struct payload *answer = round->answers[i];
@@ -34,14 +36,12 @@ static struct leaderless_record chosen_record(const struct round *round)
     return record;
 }
 
-/* Encodes the chosen version as a record, for read repair. */
-static struct payload *whole_record(const struct round *round)
+struct payload *round_encode_record(const struct leaderless_record *record)
 {
-    const struct leaderless_record record = chosen_record(round);
-    const size_t most = LEADERLESS_RECORD_HEAD_MAX + record.key.size + record.value.size;
+    const size_t most = LEADERLESS_RECORD_HEAD_MAX + record->key.size + record->value.size;
     struct payload *payload = payload_new(most);
     struct writer w = writer_of(payload->data, most);
-    leaderless_record_encode(&record, &w);
+    leaderless_record_encode(record, &w);
     Q_CHECK(!w.failed);
     payload->size = writer_size(&w);
     return payload;
@@ -50,9 +50,9 @@ static struct payload *whole_record(const struct round *round)
 static size_t place_of(const struct round *round, node_id node)
 {
     size_t i = 0;
-    while (round->read.places[i].node != node) {
+    while (round->read->places[i].node != node) {
         i++;
-        Q_CHECK(i < round->read.place_count);
+        Q_CHECK(i < round->read->place_count);
     }
     return i;
 }
@@ -67,7 +67,7 @@ static struct bytes whole_answer(const struct round *round, node_id node)
  * dropped as if it were lost. */
 static bool admit_question(struct round *round, const struct read_ask *ask)
 {
-    struct read_place *place = &round->read.places[place_of(round, ask->node)];
+    struct read_place *place = &round->read->places[place_of(round, ask->node)];
     /* The size of a value is unknown until it has arrived. */
     const size_t answer_size = ask->wants_value ? VALUE_SIZE_MAX : 0;
     const size_t size = ask->is_writeback ? round->record->size : answer_size;
@@ -109,11 +109,12 @@ static bool ask_next(struct round *round,
 {
     struct leaderless_shards *shards = round->shards;
     struct read_ask ask;
-    if (!read_round_next(&round->read, holders, shards->ctx->now_ms, &ask)) {
+    if (!read_round_next(round->read, holders, shards->ctx->now_ms, &ask)) {
         return false;
     }
     if (ask.is_writeback && round->record == NULL) {
-        round->record = whole_record(round);
+        const struct leaderless_record record = chosen_record(round);
+        round->record = round_encode_record(&record);
     }
     if (ask.node == shards->ctx->self) {
         ask_here(round, replica, &ask);
@@ -173,10 +174,11 @@ static struct dot version_of(const struct leaderless_record *record, hlc_time no
     return version;
 }
 
-static void finish_read(struct round *round)
+static void finish_read(struct round *round,
+                        const struct leaderless_record *record,
+                        const struct vector *seen)
 {
     struct leaderless_shards *shards = round->shards;
-    const struct leaderless_record record = chosen_record(round);
     struct buf reply = {0};
     /* What the client has seen expire must not come back because this clock is a little slower. A
      * token that is further ahead comes from a wrong clock, and expires nothing. */
@@ -184,35 +186,39 @@ static void finish_read(struct round *round)
     const uint64_t seen_ms = hlc_to_ms(leaderless_clock_expiry_at(shards, round->token.seen));
     const uint64_t now_ms =
         max_u64(max_u64(own_ms, seen_ms <= own_ms + ORIGIN_CLOCK_RESERVE_MS_MAX ? seen_ms : 0),
-                hlc_to_ms(expired_values_emptied_at(&record)));
-    round_reply(round, &record, now_ms, &reply);
-    if (version_exists(&record.version)) {
-        add_dependencies(round, &record);
+                hlc_to_ms(expired_values_emptied_at(record)));
+    round_reply(round, record, now_ms, &reply);
+    if (version_exists(&record->version)) {
+        add_dependencies(round, record);
     }
-    round->request->version = version_of(&record, hlc_from_ms(now_ms));
+    round->request->version = version_of(record, hlc_from_ms(now_ms));
     if (round->request->seen != NULL) {
-        *round->request->seen = round->read.seen;
+        *round->request->seen = *seen;
     }
     round_finish(round, buf_bytes(&reply));
     buf_deinit(&reply);
 }
 
-/* The reads before this one may have shown its client writes that the answers lack. It then runs
- * again. Returns true if the round has ended. */
-static bool finish_in_turn(struct round *round, const struct holders *holders)
+bool round_end_read(struct round *round,
+                    const struct leaderless_record *record,
+                    const struct vector *seen)
 {
     const struct node_request *request = round->request;
     bool is_over = false;
-    struct dot missing;
     if (!round_has_turn(round, &is_over)) {
         return is_over;
     }
-    if (request->order.overlaps &&
-        !token_is_covered(&round->token, request->group, holders, &round->read.seen, &missing)) {
-        round_reroute(round);
-    } else {
-        finish_read(round);
+    /* The reads before this one may have shown its client writes that the answers lack. It then
+     * runs again. */
+    if (request->order.overlaps) {
+        const struct holders holders = leaderless_holders(round->shards, request->group);
+        struct dot missing;
+        if (!token_is_covered(&round->token, request->group, &holders, seen, &missing)) {
+            round_reroute(round);
+            return true;
+        }
     }
+    finish_read(round, record, seen);
     return true;
 }
 
@@ -223,7 +229,7 @@ static void refuse_unsatisfied(struct round *round)
         round, ERROR_CAUSAL,
         "this client has seen writes of node %u that have not come to any replica that can "
         "be reached; ask again later, ask that node, or read with LEVEL one",
-        round->read.missing.origin);
+        round->read->missing.origin);
 }
 
 /* Whether the write that the client's token requires is lost for good. That is so if the replica
@@ -231,7 +237,7 @@ static void refuse_unsatisfied(struct round *round)
  * all live ones once the write is below the stable time. */
 static bool is_missing_lost(const struct round *round, const struct holders *holders)
 {
-    const struct read_round *read = &round->read;
+    const struct read_round *read = round->read;
     if (!read->is_short || read->is_chosen || holders_has_origin(holders, read->missing.origin) ||
         vector_covers(&read->seen, read->missing)) {
         return false;
@@ -253,19 +259,18 @@ static bool is_missing_lost(const struct round *round, const struct holders *hol
 static enum read_outcome evaluate_answers(struct round *round, const struct holders *holders)
 {
     const uint64_t now_ms = round->shards->ctx->now_ms;
-    enum read_outcome outcome = read_round_decide(&round->read, holders, now_ms);
+    enum read_outcome outcome = read_round_decide(round->read, holders, now_ms);
     while (outcome == READ_WAITS && is_missing_lost(round, holders)) {
-        token_drop_origin(&round->token, round->request->group, round->read.missing.origin);
-        round->read.is_short = false;
-        outcome = read_round_decide(&round->read, holders, now_ms);
+        token_drop_origin(&round->token, round->request->group, round->read->missing.origin);
+        round->read->is_short = false;
+        outcome = read_round_decide(round->read, holders, now_ms);
     }
     return outcome;
 }
 
-/* Returns the replicas in the order in which they are asked. Spare ones, which were not needed for
- * the last quorum write, come last: they lack this node's latest writes, which the read would have
- * to repair. */
-static struct holders holders_to_ask(const struct round *round)
+/* Spare replicas, which were not needed for the last quorum write, come last: they lack this node's
+ * latest writes, which the read would have to repair. */
+struct holders round_holders_to_ask(const struct round *round)
 {
     struct holders holders = round_asked_holders(round);
     size_t next = 0;
@@ -289,7 +294,7 @@ bool round_advance_read(struct round *round)
         /* The local answer comes during this call, too late for `holders`. */
         replica_set_add(&round->cut, round->shards->ctx->self);
     }
-    const struct holders holders = holders_to_ask(round);
+    const struct holders holders = round_holders_to_ask(round);
     if (round->scan != NULL) {
         return round_advance_scan(round, replica);
     }
@@ -298,7 +303,10 @@ bool round_advance_read(struct round *round)
             /* A reshard may have switched to new shards without this node knowing yet. */
             return false;
         }
-        const int err = read_round_begin(&round->read, round->level, round->request->group,
+        if (round->read == NULL) {
+            round->read = heap_alloc_raw(sizeof *round->read);
+        }
+        const int err = read_round_begin(round->read, round->level, round->request->group,
                                          &round->token, &holders, round->request->deadline_ms);
         if (err == Q_EUNAVAILABLE) {
             return round_refuse_short(round, &holders);
@@ -308,8 +316,9 @@ bool round_advance_read(struct round *round)
             return false;
         }
         /* A replica without disk space answers the read, but not its repair. */
-        round->read.is_wide |=
+        round->read->is_wide |=
             round->level == LEADERLESS_QUORUM && disk_space_has_short_peer(round->shards->groups);
+        round->read->is_wide |= round->is_digest_late;
     }
     enum read_outcome outcome = evaluate_answers(round, &holders);
     while (outcome == READ_WAITS && ask_next(round, replica, &holders)) {
@@ -319,7 +328,10 @@ bool round_advance_read(struct round *round)
         return round_advance_scan(round, replica);
     }
     switch (outcome) {
-    case READ_DONE: return finish_in_turn(round, &holders);
+    case READ_DONE: {
+        const struct leaderless_record record = chosen_record(round);
+        return round_end_read(round, &record, &round->read->seen);
+    }
     case READ_UNSATISFIED: refuse_unsatisfied(round); return true;
     case READ_UNAVAILABLE:
         Q_MARK(LEADERLESS_READ_LATE);

@@ -116,10 +116,10 @@ static void ask_for_pages(struct round *round, size_t replica_count)
     scan_page_init(&scan->page, &request);
     scan->replica_count = replica_count;
     scan->questions = heap_alloc(replica_count * sizeof *scan->questions);
-    for (size_t i = 0; i < round->read.place_count; i++) {
-        if (round->read.places[i].answered != 0) {
+    for (size_t i = 0; i < round->read->place_count; i++) {
+        if (round->read->places[i].answered != 0) {
             scan->questions[scan->question_count].base =
-                (struct node_request){.request = request, .only_to = round->read.places[i].node};
+                (struct node_request){.request = request, .only_to = round->read->places[i].node};
             submit_question(round);
         }
     }
@@ -186,11 +186,11 @@ bool round_advance_scan(struct round *round, struct leaderless_replica *replica)
     struct node_request *request = round->request;
     if (round->scan == NULL) {
         size_t count = 0;
-        for (size_t i = 0; i < round->read.place_count; i++) {
-            count += round->read.places[i].answered != 0;
+        for (size_t i = 0; i < round->read->place_count; i++) {
+            count += round->read->places[i].answered != 0;
         }
-        if (count == 1 && round->read.places[0].answered != 0 &&
-            round->read.places[0].node == shards->ctx->self) {
+        if (count == 1 && round->read->places[0].answered != 0 &&
+            round->read->places[0].node == shards->ctx->self) {
             rounds_read_here(replica, request);
             return true;
         }

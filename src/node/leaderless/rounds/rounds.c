@@ -62,6 +62,13 @@ static void drop_answer(struct round *round, size_t place)
     round->answers[place] = NULL;
 }
 
+void round_set_answer(struct round *round, size_t place, struct payload *answer)
+{
+    drop_answer(round, place);
+    round->answers[place] = answer;
+    round->shards->rounds->answer_bytes += answer != NULL ? answer->size : 0;
+}
+
 void rounds_init(struct leaderless_shards *shards)
 {
     struct rounds *rounds = heap_alloc(sizeof *rounds);
@@ -130,6 +137,7 @@ void round_drop(struct node_request *request)
     for (size_t i = 0; i < REPLICAS_MAX; i++) {
         drop_answer(round, i);
     }
+    heap_free(round->read);
     heap_free(round);
 }
 
@@ -279,9 +287,8 @@ static struct round *round_new(struct leaderless_shards *shards, struct node_req
     const struct request *asked = &request->request;
     const bool has_key = !op_has(asked->op, COMMAND_OF_SHARD);
     Q_CHECK(asked->arg_count > 0 || !has_key);
-    const size_t write_size = offsetof(struct round, past) + sizeof(struct query_phase);
-    struct round *round = heap_alloc_raw(op_writes(asked->op) ? write_size : sizeof *round);
-    memset(round, 0, offsetof(struct round, read));
+    struct round *round = heap_alloc_raw(sizeof *round);
+    memset(round, 0, offsetof(struct round, past));
     round->shards = shards;
     round->request = request;
     take_number(round);
@@ -357,7 +364,7 @@ static bool wait_for_past(struct round *round)
 static void forget_old_answers(struct round *round)
 {
     const bool is_asking = round->is_write ? round->past_stage == QUERY_ASKING
-                                           : round->is_begun && !round->read.is_chosen;
+                                           : round->is_begun && !round->read->is_chosen;
     if (!is_asking || round->epoch == epoch_of(round)) {
         return;
     }
@@ -375,10 +382,18 @@ static bool take_step(struct round *round)
     if (lacks_past(round)) {
         return wait_for_past(round);
     }
-    if (!round->is_write && !round->is_begun && holds_too_much(round->shards)) {
+    if (round->is_write) {
+        return round_advance_write(round);
+    }
+    const bool is_under_way = round->is_begun || round->digest_stage == DIGEST_ASKING ||
+                              round->digest_stage == DIGEST_CONFIRMED;
+    if (!is_under_way && holds_too_much(round->shards)) {
         return false;
     }
-    return round->is_write ? round_advance_write(round) : round_advance_read(round);
+    if (round->digest_stage != DIGEST_GIVEN_UP && round_advance_digest(round)) {
+        return true;
+    }
+    return round->digest_stage == DIGEST_GIVEN_UP && round_advance_read(round);
 }
 
 static void advance_round(struct round *round)
@@ -503,6 +518,8 @@ void round_expire(struct leaderless_shards *shards, struct node_request *request
         round_refuse(round, ERROR_TRYAGAIN, PIPELINE_LATE_TEXT);
     } else if (round->is_begun) {
         advance_round(round); /* Core's round has the same deadline, and ends now. */
+    } else if (round->digest_stage == DIGEST_ASKING) {
+        round_refuse(round, ERROR_NOREPLICAS, "too few replicas have answered in time");
     } else if (round->token.map_version > holders.map_version) {
         round_refuse(round, ERROR_TRYAGAIN,
                      "this node has an older cluster map than the client has met; nothing was "
@@ -615,24 +632,22 @@ void rounds_applied(struct leaderless_shards *shards,
 /* Whether the answer holds the chosen version, which a later answer must not replace. */
 static bool is_chosen(const struct round *round, const struct payload *answer)
 {
-    return round->read.is_chosen && answer != NULL &&
-           dot_compare(leaderless_record_dot(payload_bytes(answer)), round->read.chosen.dot) == 0;
+    return round->read->is_chosen && answer != NULL &&
+           dot_compare(leaderless_record_dot(payload_bytes(answer)), round->read->chosen.dot) == 0;
 }
 
 /* Stores the record from `from`, if it belongs to the version that this replica is known to
  * have. */
 static void keep_answer(struct round *round, node_id from, struct bytes bytes, bool has_value)
 {
-    for (size_t i = 0; i < round->read.place_count; i++) {
-        const struct read_place *place = &round->read.places[i];
+    for (size_t i = 0; i < round->read->place_count; i++) {
+        const struct read_place *place = &round->read->places[i];
         if (place->node != from || is_chosen(round, round->answers[i])) {
             continue;
         }
         const bool is_its = dot_compare(leaderless_record_dot(bytes), place->version.dot) == 0;
         if (is_its && (has_value || !place->has_value)) {
-            drop_answer(round, i);
-            round->shards->rounds->answer_bytes += bytes.size;
-            round->answers[i] = payload_copy_of(bytes);
+            round_set_answer(round, i, payload_copy_of(bytes));
         }
     }
 }
@@ -693,10 +708,25 @@ void rounds_answered(struct leaderless_shards *shards,
         .state = record.is_merged ? &crdt.seen : NULL,
         .has_value = !record.is_head,
     };
-    if (read_round_answered(&round->read, &answer) && message->record.size > 0) {
+    if (read_round_answered(round->read, &answer) && message->record.size > 0) {
         keep_answer(round, from, message->record, !record.is_head);
     }
     advance_round(round);
+}
+
+void rounds_take_verdicts(struct leaderless_shards *shards,
+                          node_id from,
+                          const struct leaderless_message *message)
+{
+    struct reader r = reader_of(message->items);
+    struct leaderless_verdict verdict;
+    while (leaderless_verdict_next(&r, &verdict)) {
+        struct round *round = round_find(shards, verdict.request);
+        if (round != NULL && round->digest_stage == DIGEST_ASKING) {
+            round_take_verdict(round, from, message->map_version, verdict.is_same);
+            advance_round(round);
+        }
+    }
 }
 
 void rounds_leave(struct leaderless_shards *shards, group_id group, uint64_t sealed)

@@ -40,6 +40,10 @@ void rounds_confirmed(struct leaderless_shards *shards,
 void rounds_answered(struct leaderless_shards *shards,
                      node_id from,
                      const struct leaderless_message *message);
+/* Handles a VERDICTS message: a peer's answers to the digests of this node's reads. */
+void rounds_take_verdicts(struct leaderless_shards *shards,
+                          node_id from,
+                          const struct leaderless_message *message);
 /* Handles an APPLIED message: a peer's confirmations of this node's writes. */
 void rounds_applied(struct leaderless_shards *shards,
                     node_id from,

@@ -35,7 +35,9 @@
 #include "node/router/forward/forward_window.h"
 #include "node/router/forward/large_replies.h"
 #include "node/router/forward/outcome_lookup.h"
+#include "node/router/forward/own_copy.h"
 #include "node/router/forward/read_order.h"
+#include "node/router/forward/reply_times.h"
 #include "node/router/forward/slowed_forwards.h"
 #include "node/router/request/causality.h"
 #include "node/router/request/origin.h"
@@ -51,12 +53,10 @@
 #define HOPS_MAX 2
 
 /* The size of the fields before the request in a FORWARD_ORDERED. */
-#define FORWARD_HEAD_MAX 41
+#define FORWARD_HEAD_MAX 49
 
 /* A larger write that the leader would reject for lack of a term is sent without its body. */
 #define TERM_QUERY_BODY_MAX 256
-/* A shorter wait is not reported to the node that asked. */
-#define TIMED_WAIT_MS_MIN 5
 
 /* A flag in the stream number: reads are attached to this write. */
 #define STREAM_HAS_READS 0x80U
@@ -70,6 +70,8 @@
 
 /* A flag in a read's predecessor: its `unchanged_since` follows the stream number, as a u64. */
 #define READ_HAS_SINCE (UINT64_C(1) << 60)
+/* Another flag there: the time of an offer (own_copy.h) follows that, as a u64. */
+#define READ_HAS_OFFER (UINT64_C(1) << 59)
 
 static enum forward_status done_status(const struct remote_request *remote)
 {
@@ -81,6 +83,11 @@ static enum forward_status done_status(const struct remote_request *remote)
                          token->exact[0].shard == remote->base.group && token->others_count == 0 &&
                          token->seen == 0 && token->map_version == 0;
     return is_time ? FORWARD_DONE_TIME : FORWARD_DONE_TOKEN;
+}
+
+static bool is_done(enum forward_status status)
+{
+    return status == FORWARD_DONE || status == FORWARD_DONE_TOKEN || status == FORWARD_DONE_TIME;
 }
 
 static struct remote_request *remote_of(struct node_request *request)
@@ -112,6 +119,7 @@ void forwarding_deinit(struct router *router)
 {
     large_replies_deinit(router);
     hash_table_deinit(&router->forwarding->by_id);
+    buf_deinit(&router->forwarding->spare_reply);
     heap_free(router->forwarding);
 }
 
@@ -195,8 +203,9 @@ static void write_order(struct router *router,
     write_u64(w, is_write ? request->order.term
                           : term_as_follower(router->groups, request->group, to));
     const bool has_since = request->order.unchanged_since != 0;
+    const hlc_time offered = own_copy_offer(router, request);
     write_u64(w, (previous != NULL ? previous->id : skip_flags(router, request, to)) |
-                     (has_since ? READ_HAS_SINCE : 0));
+                     (has_since ? READ_HAS_SINCE : 0) | (offered != 0 ? READ_HAS_OFFER : 0));
     const uint64_t stream = (request->pipeline->id * 7 + request->group) % FORWARD_STREAMS;
     const bool has_reads = is_write && attached_reads_add(router, request);
     const bool has_waited = is_write && request->of_forward.sent_ms != 0;
@@ -204,6 +213,9 @@ static void write_order(struct router *router,
                           (has_waited ? STREAM_HAS_WAITED : 0)));
     if (has_since) {
         write_u64(w, request->order.unchanged_since);
+    }
+    if (offered != 0) {
+        write_u64(w, offered);
     }
     if (has_waited) {
         write_u16(w, request_waited_ms(router->ctx, request));
@@ -393,6 +405,7 @@ static bool is_past_leaders_deadline(const struct node_context *ctx,
 static void take_answer(struct router *router,
                         struct node_request *request,
                         enum forward_status status,
+                        bool is_same,
                         struct bytes reply)
 {
     struct reader r = reader_of(reply);
@@ -405,6 +418,12 @@ static void take_answer(struct router *router,
         route->hint = request->forwarded_to;
     }
     const struct bytes answer = read_bytes(&r, reader_left(&r));
+    if (is_same) {
+        if (!own_copy_take(router, request, answer)) {
+            forward_retried(router, request, request->forwarded_to);
+        }
+        return;
+    }
     if (request_is_retryable(request) && reply_outcome_of(answer) == REPLY_OUTCOME_IN_DOUBT &&
         (request->awaits_outcome != NULL || !is_past_leaders_deadline(router->ctx, request))) {
         request_handle_unknown(router,
@@ -419,6 +438,7 @@ static void take_answer(struct router *router,
     }
     if (answer.size > SMALL_REPLY_MAX) {
         ledger_take(router->ctx->ledger, METER_REPLY_COPIES * answer.size);
+        own_copy_note_large(router, request);
     }
     const bool may_be_slowed = forward_may_be_slowed(request);
     request_finish(router, request, answer);
@@ -434,27 +454,20 @@ void forward_reply_receive(struct router *router, node_id from, struct reader *r
     uint8_t status = read_u8(r);
     const bool is_unchanged = status == FORWARD_UNCHANGED;
     status = is_unchanged ? read_u8(r) : status;
+    const bool is_same = status == FORWARD_SAME;
     struct request_times times = {0};
-    if (status == FORWARD_HEAVIEST) {
-        times.slowest = read_u32(r);
-        status = read_u8(r);
-    }
-    if (status == FORWARD_TIMED) {
-        for (size_t i = 0; i < TIME_CAUSE_COUNT; i++) {
-            times.ms[i] = read_u32(r);
-        }
-        status = read_u8(r);
-    }
+    status = reply_times_read(r, is_same ? read_u8(r) : status, &times);
     const struct bytes reply = read_bytes(r, reader_left(r));
     struct node_request *request = forward_find(router, id);
-    if (r->failed || request == NULL || status > FORWARD_HINTED) {
+    if (r->failed || request == NULL || status > FORWARD_HINTED ||
+        (is_same && request_is_write(request))) {
         Q_MARK_IF(FORWARD_REPLY_LATE, !r->failed && request == NULL);
         return; /* The reply is malformed, a duplicate, or too late. */
     }
     request_times_add(&request->times, &times);
     request->order.unchanged_since = is_unchanged ? request->order.unchanged_since : 0;
-    if (status == FORWARD_DONE || status == FORWARD_DONE_TOKEN || status == FORWARD_DONE_TIME) {
-        take_answer(router, request, (enum forward_status)status, reply);
+    if (is_done(status)) {
+        take_answer(router, request, (enum forward_status)status, is_same, reply);
         return;
     }
     if (status == FORWARD_HINTED) {
@@ -480,24 +493,6 @@ void forward_reply_receive(struct router *router, node_id from, struct reader *r
 
 /* ---- the asked side ---- */
 
-/* Only a request that was slow carries its times back. */
-static void append_times(const struct request_times *times, struct buf *out)
-{
-    const uint32_t *ms = times->ms;
-    if (ms[TIME_EXECUTION] == 0 && times->slowest == 0 &&
-        ms[TIME_DISK] + ms[TIME_LOCK] + ms[TIME_LEADER] < TIMED_WAIT_MS_MIN) {
-        return;
-    }
-    if (times->slowest != 0) {
-        buf_append_uint(out, FORWARD_HEAVIEST, 1);
-        buf_append_uint(out, times->slowest, 4);
-    }
-    buf_append_uint(out, FORWARD_TIMED, 1);
-    for (size_t i = 0; i < TIME_CAUSE_COUNT; i++) {
-        buf_append_uint(out, ms[i], 4);
-    }
-}
-
 static void send_reply(struct router *router,
                        const struct remote_request *remote,
                        enum forward_status status,
@@ -509,6 +504,9 @@ static void send_reply(struct router *router,
         Q_MARK(FORWARD_ORIGIN_GONE);
         return;
     }
+    const bool is_same =
+        remote->is_same && is_done(status) && !large_reply_is_needed(router, remote, reply.size);
+    reply = is_same ? bytes_of(&remote->offered, sizeof remote->offered) : reply;
     const size_t size = buf_size(&remote->hint) + reply.size;
     const bool is_large = large_reply_is_needed(router, remote, size);
     struct buf *out = is_large ? large_reply_begin(router, remote, size)
@@ -521,7 +519,10 @@ static void send_reply(struct router *router,
     if (remote->base.order.unchanged_since != 0) {
         buf_append_uint(out, FORWARD_UNCHANGED, 1);
     }
-    append_times(&remote->base.times, out);
+    if (is_same) {
+        buf_append_uint(out, FORWARD_SAME, 1);
+    }
+    reply_times_append(&remote->base.times, out);
     if (buf_size(&remote->hint) > 0) {
         buf_append_uint(out, FORWARD_HINTED, 1);
         buf_append(out, buf_bytes(&remote->hint));
@@ -567,6 +568,7 @@ static void remote_done(struct node_request *request, struct bytes reply)
     struct buf too_big = {0};
     if (!large_reply_fits(router, request, remote->origin, reply.size, &too_big)) {
         reply = buf_bytes(&too_big);
+        remote->is_same = false;
     }
     struct replica *replica = groups_replica(router->groups, request->group);
     const uint64_t predecessor = LIST_ITEM(remote, struct received_forward, remote)->predecessor;
@@ -623,6 +625,7 @@ struct forward_order {
     uint64_t predecessor; /* Id of the forward that it must follow; 0 = none. */
     uint64_t skip_flags;
     hlc_time unchanged_since;
+    hlc_time offered;
     uint16_t waited_ms;
     uint8_t stream;
 };
@@ -632,9 +635,10 @@ static struct forward_order read_order_fields(struct reader *r)
     struct forward_order order = {.term = read_u64(r)};
     const uint64_t word = read_u64(r);
     *((word & SKIP_IS_ALLOWED) != 0 ? &order.skip_flags : &order.predecessor) =
-        word & ~READ_HAS_SINCE;
+        word & ~(READ_HAS_SINCE | READ_HAS_OFFER);
     order.stream = read_u8(r);
     order.unchanged_since = (word & READ_HAS_SINCE) != 0 ? read_u64(r) : 0;
+    order.offered = (word & READ_HAS_OFFER) != 0 ? read_u64(r) : 0;
     order.waited_ms = (order.stream & STREAM_HAS_WAITED) != 0 ? read_u16(r) : 0;
     return order;
 }
@@ -755,6 +759,7 @@ struct node_request *forward_receive(struct router *router,
     const bool confirms = order.skip_flags == 0 || (order.skip_flags & SKIP_CONFIRMS_TERM) != 0;
     remote->origin_term = confirms ? order.term : 0;
     remote->waited_ms = order.waited_ms;
+    remote->offered = order.offered;
     remote->base.order.unchanged_since = order.unchanged_since;
     remote->base.is_remote = true;
     remote->base.done = remote_done;

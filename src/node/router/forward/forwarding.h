@@ -9,6 +9,7 @@ struct forwarding {
     struct hash_table by_id;    /* The requests that are FORWARDED. */
     struct list deferred_reads; /* See large_replies.h. */
     struct list inquiries;      /* Shards with writes in doubt (outcome_lookup.h). */
+    struct buf spare_reply;     /* An empty buffer that own_copy.c reuses. */
     uint64_t check_at_ms;       /* When forward_check_tick is due; 0 = never. */
     uint64_t users_changed;     /* That of the map at the end of the node's last turn. */
 };

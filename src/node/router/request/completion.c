@@ -57,7 +57,7 @@ static void uncount_request(struct router *router, const struct node_request *re
 void request_unlink(struct router *router, struct node_request *request)
 {
     request_unlink_state(router, request);
-    list_remove(&request->deadline_link);
+    request_drop_deadline(router, request);
     uncount_request(router, request);
     request_body_release(request);
     request_move(request, REQUEST_DONE);
@@ -70,7 +70,7 @@ void request_enter_transaction(struct router *router,
 {
     request_unlink_state(router, request);
     request_begin_work(request, REQUEST_TRANSACTING, member, stop);
-    list_remove(&request->deadline_link);
+    request_drop_deadline(router, request);
     uncount_request(router, request);
 }
 

@@ -15,20 +15,47 @@ uint32_t script_time_limit_ms(const struct node_context *ctx)
     return ctx->options.script_time_ms > 0 ? ctx->options.script_time_ms : SCRIPT_TIME_DEFAULT_MS;
 }
 
+static uint64_t deadline_at(struct list *link)
+{
+    return LIST_ITEM(link, struct node_request, deadline_link)->deadline_ms;
+}
+
+/* Returns the first link with a later deadline, of which there must be one. Forwarded requests have
+ * less time than those of this node's clients, and would each pass all of them. So the search
+ * begins where the last one has ended. */
+static struct list *find_place(struct router *router, uint64_t deadline_ms)
+{
+    struct list *all = &router->deadlines;
+    struct list *place = router->deadline_hint != NULL ? router->deadline_hint : all->previous;
+    while (deadline_at(place) <= deadline_ms) {
+        place = place->next;
+    }
+    while (place->previous != all && deadline_at(place->previous) > deadline_ms) {
+        place = place->previous;
+    }
+    return place;
+}
+
 void request_set_deadline(struct router *router, struct node_request *request, uint64_t deadline_ms)
 {
     request->deadline_ms = deadline_ms;
     if (request->state == REQUEST_TRANSACTING) {
         return; /* A transaction's coordinator has the timer. */
     }
-    list_remove(&request->deadline_link);
-    struct list *before = &router->deadlines;
-    while (before->previous != &router->deadlines &&
-           LIST_ITEM(before->previous, struct node_request, deadline_link)->deadline_ms >
-               request->deadline_ms) {
-        before = before->previous;
+    request_drop_deadline(router, request);
+    struct list *all = &router->deadlines;
+    const bool is_last = list_is_empty(all) || deadline_at(all->previous) <= deadline_ms;
+    list_append(is_last ? all : find_place(router, deadline_ms), &request->deadline_link);
+    router->deadline_hint = is_last ? router->deadline_hint : &request->deadline_link;
+}
+
+void request_drop_deadline(struct router *router, struct node_request *request)
+{
+    struct list *link = &request->deadline_link;
+    if (router->deadline_hint == link) {
+        router->deadline_hint = link->next != &router->deadlines ? link->next : NULL;
     }
-    list_append(before, &request->deadline_link);
+    list_remove(link);
 }
 
 static void extend_deadline(struct router *router, struct node_request *request)

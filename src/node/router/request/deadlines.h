@@ -21,6 +21,8 @@ void request_allow_transfer(struct router *router, struct node_request *request)
 void request_set_deadline(struct router *router,
                           struct node_request *request,
                           uint64_t deadline_ms);
+/* Takes the request out of `deadlines`. */
+void request_drop_deadline(struct router *router, struct node_request *request);
 /* Returns for how long the request has held up its client; 0 if it is behind another request of its
  * pipeline. */
 uint16_t request_waited_ms(const struct node_context *ctx, const struct node_request *request);

@@ -12,6 +12,7 @@
 #include "node/context/payload.h"
 #include "node/groups/groups.h"
 #include "node/raft/replica.h"
+#include "node/router/forward/own_copy.h"
 #include "node/router/request/pipeline_private.h"
 #include "node/router/request/results.h"
 
@@ -103,9 +104,11 @@ Q_NOINLINE bool overlap_deliver(struct router *router, struct node_request *head
     if (!head->order.is_stale && !pipeline_halts(head->pipeline, &head->order)) {
         Q_MARK(READ_OVERLAPPED);
         struct payload *reply = payload_ref(head->early_reply);
-        request_finish(router, head, payload_bytes(reply));
+        const bool has_ended = own_copy_deliver(router, head, payload_bytes(reply));
         payload_unref(reply);
-        return true;
+        if (has_ended) {
+            return true;
+        }
     }
     Q_MARK(READ_BEHIND_LATE_ONE);
     for (struct node_request *read = head; read != NULL && read->state != REQUEST_HELD;

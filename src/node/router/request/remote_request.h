@@ -18,6 +18,8 @@ struct remote_request {
     uint16_t waited_ms; /* For an ordered write: request_waited_ms at its origin. */
     /* The term in which the origin's replica followed this node when it was sent; 0 = none. */
     raft_term origin_term;
+    hlc_time offered;   /* See forward/own_copy.h; 0 = no offer. */
+    bool is_same;       /* The offered copy has the value that was read. */
     struct token token; /* Storage for base.token, the causal token. */
     struct buf hint;    /* Owned: encoded hinted-handoff data for the reply; empty = none. */
 };

@@ -33,7 +33,8 @@ struct router {
     uint64_t last_request_id;
     uint64_t served_total; /* See struct request_load, also for returned_total. */
     uint64_t returned_total;
-    struct list deadlines; /* Sorted by deadline. */
+    struct list deadlines;      /* Sorted by deadline. */
+    struct list *deadline_hint; /* A link of `deadlines` to search from, or NULL (deadlines.c). */
     struct pipeline_lanes lanes;
     struct attached_reads attached;
     struct list routing; /* See dispatch_queue.h. */

@@ -58,6 +58,8 @@ struct router_shard {
     hlc_time committed_time;
     uint64_t committed_at_ms;       /* When a leader last said so. */
     uint64_t committed_map_version; /* The version of this node's map at that time. */
+    bool offers_copy;               /* See forward/own_copy.h. */
+    uint64_t offers_again_ms;       /* The end of the pause after a failed offer. */
 };
 
 /* See cross_shard/lock_gate.h. Zeroed = open. */

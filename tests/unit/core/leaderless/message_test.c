@@ -28,6 +28,19 @@ static struct bytes one_receipt(uint8_t out[64])
     return bytes_of(out, writer_size(&w));
 }
 
+static struct bytes one_item(enum leaderless_message_kind kind, uint8_t room[64])
+{
+    const struct leaderless_digest digest = {
+        .request = 6, .group = 3, .dot = {33, 4}, .key = bytes_of_text("key")};
+    struct writer w = writer_of(room, 64);
+    if (kind == LEADERLESS_MSG_DIGESTS) {
+        leaderless_digest_encode(&digest, &w);
+    } else {
+        leaderless_verdict_encode((struct leaderless_verdict){6, true}, &w);
+    }
+    return bytes_of(room, writer_size(&w));
+}
+
 /* Everything that a kind may carry; `record` is a buffer for it. */
 static struct leaderless_message message_of(enum leaderless_message_kind kind, uint8_t record[64])
 {
@@ -93,6 +106,8 @@ static struct leaderless_message message_of(enum leaderless_message_kind kind, u
         message.record_count = OPERATIONS;
         break;
     case LEADERLESS_MSG_APPLIED: message.receipts = one_receipt(record); break;
+    case LEADERLESS_MSG_DIGESTS:
+    case LEADERLESS_MSG_VERDICTS: message.items = one_item(kind, record); break;
     }
     return message;
 }
@@ -367,6 +382,36 @@ TEST(a_vector_has_so_many_origins_and_each_once)
     message.applied.entries[1].origin = message.applied.entries[0].origin;
     sample = encode(&message, 0);
     EXPECT(decode(&sample, sample.size, &back) == Q_EPROTO);
+}
+
+TEST(digests_and_verdicts_survive_their_bytes_and_damage_is_refused_or_kept)
+{
+    struct prng prng;
+    prng_init(&prng, 7);
+    for (int i = 0; i < 4000; i++) {
+        uint8_t room[64];
+        const struct leaderless_message message =
+            message_of(i % 2 == 0 ? LEADERLESS_MSG_DIGESTS : LEADERLESS_MSG_VERDICTS, room);
+        struct sample sample = encode(&message, 4);
+        struct leaderless_message back;
+        EXPECT(decode(&sample, prng_below(&prng, sample.size), &back) == Q_EPROTO);
+        REQUIRE(decode(&sample, sample.size, &back) == Q_OK);
+        EXPECT(back.kind == message.kind && bytes_equal(back.items, message.items));
+        sample.bytes[1 + prng_below(&prng, sample.size - 1)] = (uint8_t)prng_next(&prng);
+        if (decode(&sample, sample.size, &back) != Q_OK) {
+            continue;
+        }
+        struct reader r = reader_of(back.items);
+        struct writer w = writer_of(room, sizeof room);
+        struct leaderless_digest digest;
+        struct leaderless_verdict verdict;
+        if (i % 2 == 0 && leaderless_digest_next(&r, &digest)) {
+            leaderless_digest_encode(&digest, &w);
+        } else if (leaderless_verdict_next(&r, &verdict)) {
+            leaderless_verdict_encode(verdict, &w);
+        }
+        EXPECT(bytes_equal(bytes_of(room, writer_size(&w)), back.items));
+    }
 }
 
 TEST(random_changes_of_bytes_do_no_harm)
