@@ -6,6 +6,8 @@ from harness import QUORATE, ROOT, case, equal, expect, main, need, new_director
 
 WORDS = [
     (("g",), ["get"]),
+    (("lo",), ["lock"]),
+    (("watch", "--exi"), ["--existing"]),
     (("member", ""), ["list", "add", "drain", "replace", "remove", "may-stop", "reconcile"]),
     (("member", "dr"), ["drain"]),
     (("member", "drain", "--ht"), ["--http"]),
@@ -87,7 +89,8 @@ def serve_help():
 @case("the manual page has every command")
 def manual():
     text = (install() / "share" / "man" / "man1" / "quorate.1").read_text()
-    for word in (r"quorate serve", r"quorate member drain N", r"\-\-heartbeat\-ms"):
+    for word in (r"quorate serve", r"quorate member drain N", r"\-\-heartbeat\-ms",
+                 "quorate watch [PREFIX]", r"quorate lock NAME \-\- COMMAND"):
         expect(word in text, word)
 
 

@@ -45,6 +45,8 @@ def codes():
     verb("put", "lock", "you", "--if-value", "me")
     with Resp(dev.resp(1)) as connection:
         equal(connection.ok("TTL", "lock"), -1)  # As SET without KEEPTTL.
+        connection.ok("HSET", "hash", "a", "b")
+    contains(verb("get", "hash", code=1), "'hash' is a hash, not a string: read it with `HGETALL")
     verb("put", "absent", "x", "--if-there", code=6)
     contains(verb("get", "a", port=1, code=1), "cannot reach 127.0.0.1:1")
     contains(verb("get", "a", "--keyspace", "99", code=1), "no keyspace has the number 99")

@@ -28,6 +28,8 @@ static const struct program_command commands[] = {
     {"append", "append to the value of a key", .single = &append_command},
     {"delete", "delete keys", .single = &delete_command},
     {"scan", "list keys by prefix", .single = &scan_command},
+    {"watch", "print the changes to keys", .single = &watch_command},
+    {"lock", "run a command while holding a lock", .single = &lock_command},
     {"shell", "run Redis commands interactively", .run = shell_main, .table = &shell_options},
     {"inspect", "compare the replicas of a key", .subcommands = &inspect_command,
      .run = inspect_main, .table = &inspect_ring_options},

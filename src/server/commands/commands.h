@@ -42,6 +42,8 @@ extern const struct subcommand put_command;
 extern const struct subcommand append_command;
 extern const struct subcommand delete_command;
 extern const struct subcommand scan_command;
+extern const struct subcommand watch_command;
+extern const struct subcommand lock_command;
 extern const struct subcommand reshard_command;
 extern const struct subcommand backup_command;
 extern const struct subcommand restore_command;

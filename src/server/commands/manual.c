@@ -43,6 +43,10 @@ static void print_table(void *context, const struct option_table *table)
         (void)fputc(' ', out);
         print_text(table->operands, out);
     }
+    if (table->rest != NULL) {
+        (void)fputc(' ', out);
+        print_text(table->rest, out);
+    }
     (void)fputc('\n', out);
     print_text(table->purpose, out);
     (void)fputc('\n', out);

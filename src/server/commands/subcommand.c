@@ -36,7 +36,8 @@ static int run_with(const struct subcommand *command, struct options *options)
             strcmp(command->table->command, "backup") == 0 && options_switch(options, "follow");
         return may_pass && is_archiver ? EXIT_TRY_AGAIN : EXIT_USAGE;
     }
-    const char form = options_text(options, "output")[0];
+    const bool has_output = options_find(command->table, "output") != NULL;
+    const char form = (has_output ? options_text(options, "output") : "table")[0];
     const struct cluster_client client = {
         .command = command->table->command,
         .http = has_cluster && locator->protocol == URL_HTTP ? locator->address : NULL,

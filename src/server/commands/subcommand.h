@@ -40,8 +40,7 @@ int subcommand_run_one(const struct subcommand *command,
  * becomes null, which the node refuses with an explanation. */
 json_t *subcommand_list_texts(const struct options *options, const char *name);
 
-/* The flags of subcommands that query a node. Other subcommands have at least "output" and
- * "timeout-ms". */
+/* The flags of subcommands that query a node. */
 /* clang-format off */
 #define SUBCOMMAND_OPTIONS HTTP_CLUSTER_OPTIONS, ANSWER_OPTIONS
 #define ANSWER_OPTIONS                                                                             \

@@ -137,7 +137,8 @@ void options_print_help(const struct option_table *table, FILE *out)
     if (table->operands != NULL) {
         (void)fprintf(out, " %s", table->operands);
     }
-    (void)fprintf(out, " [flags]%s\n", table->rest != NULL ? " [-- flags of serve]" : "");
+    (void)fprintf(out, " [flags]%s%s\n", table->rest != NULL ? " " : "",
+                  table->rest != NULL ? table->rest : "");
     print_paragraph(table->purpose, out);
     if (table->has_settings) {
         print_paragraph("A setting such as --heartbeat-ms can also be given in the environment "

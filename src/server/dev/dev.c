@@ -86,7 +86,7 @@ const struct option_table dev_options = {
     .count = sizeof specs / sizeof specs[0],
     .operands = "[stop | stop|kill|start N...]",
     .operands_max = 1 + NODES_MAX,
-    .rest = "flags of serve",
+    .rest = "[-- flags of serve]",
 };
 
 struct dev {
