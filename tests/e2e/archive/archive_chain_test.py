@@ -148,9 +148,10 @@ def stop_beside_writers():
                     is_done.set()
             for writer in writers:
                 writer.result(LIMIT_S)
-            archiver.restore("latest", "--keyspace", "default", "--as", f"copy{attempt}", *ONE_SHARD)
+            name = f"copy{attempt}"
+            archiver.restore("latest", "--keyspace", "default", "--as", name, *ONE_SHARD)
             with Resp(cluster.resp(1), LIMIT_S) as client:
-                client.ok("SELECT", f"copy{attempt}")
+                client.ok("SELECT", name)
                 for keys in counters:
                     counts = [int(value or 0) for value in client.ok("MGET", *keys)]
                     expect(counts == sorted(counts, reverse=True) and counts[0] > 0 and
