@@ -7,21 +7,24 @@
  * cluster version 8, they are packed without loss:
  *
  *   u8 2 | u16 size of the rest | u8 1 if there are Raft entries, else 0 | u64 seen |
- *   u8 exact count | u8 others count | map version | floor | exact entries | other entries
+ *   u8 exact count | u8 others count | u8 (width - 1) * 16 + (counter bits - 1) |
+ *   map version | seen - floor | exact entries | other entries
  *
  *   exact:  (shard - the previous shard) * 2 + 1 if an origin follows | [origin] | time
  *   others: origin | time
  *
- * Numbers without a width are varints. Before the first entry, shard and origin are 0. A time is
- * its milliseconds before `seen`, or for a Raft group since 1970, and then its counter.
+ * Before the first entry, shard and origin are 0. A Raft group's time is a u64. Any other takes
+ * `width` bytes, 1 to 8: its counter in the low bits, and above it its milliseconds before `seen`.
+ * Times of equal size decode without mispredicted branches. Other numbers without a type are
+ * varints.
  */
 #ifndef Q_CORE_LEADERLESS_DEPS_H
 #define Q_CORE_LEADERLESS_DEPS_H
 
 #include "core/leaderless/token.h"
 
-/* Of either form. A packed time takes up to 10 bytes, and a shard or origin 5. */
-#define DEPS_SIZE_MAX (34 + 20 * TOKEN_EXACT_MAX + 15 * TOKEN_OTHERS_MAX)
+/* Of either form. A packed time takes up to 8 bytes, and a shard or origin 5. */
+#define DEPS_SIZE_MAX (35 + 18 * TOKEN_EXACT_MAX + 13 * TOKEN_OTHERS_MAX)
 
 /* The result borrows `room`. */
 struct bytes deps_encode(const struct token *token, bool packs, uint8_t room[DEPS_SIZE_MAX]);

@@ -16,14 +16,16 @@ def read_varint(file):
 
 
 def read_packed(file):
-    _, _, seen, exact_count, others_count = read_fields(file, "<HBQBB")
+    _, _, seen, exact_count, others_count, sizes = read_fields(file, "<HBQBBB")
+    width, counter_bits = sizes // 16 + 1, sizes % 16 + 1
 
     def read_time(is_raft):
-        ms = read_varint(file)
-        return (ms if is_raft else (seen >> COUNTER_BITS) - ms) << COUNTER_BITS | read_varint(file)
+        number = int.from_bytes(file.read(8 if is_raft else width), "little")
+        age_ms, counter = divmod(number, 1 << counter_bits)
+        return number if is_raft else ((seen >> COUNTER_BITS) - age_ms) << COUNTER_BITS | counter
 
     read_varint(file)  # The map version.
-    floor, entries, shard, origin = read_time(False), [], 0, 0
+    floor, entries, shard, origin = seen - read_varint(file), [], 0, 0
     for _ in range(exact_count):
         step, has_origin = divmod(read_varint(file), 2)
         shard, origin = shard + step, read_varint(file) if has_origin else origin

@@ -91,13 +91,13 @@ TEST(the_token_of_a_busy_connection_takes_under_a_third_of_its_size)
         token_need(&token, shard, (struct dot){NOW - hlc_from_ms(shard) + 200 + shard, 1});
     }
     EXPECT(deps_encode(&token, false, room).size == 283);
-    EXPECT(deps_encode(&token, true, room).size == 82);
+    EXPECT(deps_encode(&token, true, room).size == 69);
 }
 
 TEST(the_packed_form_has_these_bytes)
 {
-    static const uint8_t bytes[] = {2, 21, 0, 1, 4, 0, 9,  0, 0, 0, 0, 0,
-                                    2, 0,  3, 8, 0, 2, 20, 1, 9, 2, 0, 4};
+    static const uint8_t bytes[] = {2,    28,   0,    1, 4, 0, 9,  0, 0, 0, 0, 0, 2, 0, 2, 3,
+                                    0x84, 0x80, 0x20, 2, 1, 0, 20, 0, 0, 0, 0, 0, 9, 2, 4};
     struct token token = {.map_version = 3};
     token_drop_stable(&token, hlc_from_ms(1));
     token_need(&token, 1, (struct dot){hlc_from_ms(20) + 1, ORIGIN_RAFT});
