@@ -69,9 +69,17 @@ if(QUORATE_LTO AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_BUILD_TYPE STREQ
     node/raft/driver/disk_watch.c node/turn.c
     wire/duplex.c wire/frame.c
     # Leaderless rounds.
-    core/leaderless/deps.c
-    core/leaderless/record.c core/leaderless/rounds/query_phase.c core/leaderless/vector.c
-    node/leaderless/rounds/round_query.c node/leaderless/rounds/rounds.c
+    core/leaderless/clock/*.c core/leaderless/deps.c core/leaderless/digest.c
+    core/leaderless/leaderless.c core/leaderless/origin_stream.c core/leaderless/record.c
+    core/leaderless/rounds/query_phase.c core/leaderless/vector.c core/leaderless/version.c
+    db/machine/versions.c node/leaderless/rounds/engine.c node/leaderless/rounds/round_digest.c
+    node/leaderless/rounds/round_query.c node/leaderless/rounds/round_read.c
+    node/leaderless/rounds/round_reply.c node/leaderless/rounds/rounds.c
+    node/leaderless/rounds/write_ops.c node/leaderless/time/clock_driver.c
+    # Leaderless logs and streams.
+    node/leaderless/replication/replica_answers.c node/leaderless/replication/stream_batching.c
+    node/leaderless/storage/conflicts.c node/leaderless/storage/crdt_store.c
+    node/leaderless/storage/log_*.c node/leaderless/storage/replica_log.c
     # Scripts.
     db/machine/layers/layered_engine.c db/script/cache.c db/script/calls.c db/script/computed.c
     db/script/effects.c db/script/evaluate.c db/script/lua/arena.c db/script/lua/convert.c
