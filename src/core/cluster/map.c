@@ -101,6 +101,10 @@ const struct cluster_shard *cluster_map_shard(const struct cluster_map *map, gro
     if (group == CLUSTER_GROUP_ROOT) {
         return map->version == 0 ? NULL : &map->root;
     }
+    /* Fast path: until a shard is removed, the id gives the index. */
+    if (group <= map->shard_count && map->shards[group - 1].group == group) {
+        return &map->shards[group - 1];
+    }
     const size_t at = LOWER_BOUND(i, map->shard_count, map->shards[i].group < group);
     return at < map->shard_count && map->shards[at].group == group ? &map->shards[at] : NULL;
 }

@@ -39,7 +39,10 @@ static void drop_other(struct token *token, size_t at)
 
 Q_NOINLINE void token_drop_stable(struct token *token, hlc_time stable)
 {
-    raise_to(&token->floor, stable);
+    if (stable <= token->floor) {
+        return;
+    }
+    token->floor = stable;
     raise_to(&token->seen, stable);
     for (size_t i = token->exact_count; i > 0; i--) {
         if (is_settled(token, token->exact[i - 1].dot)) {

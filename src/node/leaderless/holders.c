@@ -48,11 +48,19 @@ struct holders leaderless_holders(const struct leaderless_shards *shards, group_
     if (replica != NULL && replica->holders.map_version != shards->ctx->view.map->version) {
         replica->holders = holders_in_map(shards->ctx, group);
     }
-    struct holders holders =
-        replica != NULL ? replica->holders : holders_in_map(shards->ctx, group);
+    struct holders uncached;
+    if (replica == NULL) {
+        uncached = holders_in_map(shards->ctx, group);
+    }
+    /* Each step of a round calls this, so only the members in use are copied. */
+    const struct holders *in_map = replica != NULL ? &replica->holders : &uncached;
+    struct holders holders;
+    holders.map_version = in_map->map_version;
     holders.stable = shards->stable.time;
-    for (size_t i = 0; i < holders.count; i++) {
-        holders.members[i].is_live = peer_is_live(shards->links, holders.members[i].node);
+    holders.count = in_map->count;
+    for (size_t i = 0; i < in_map->count; i++) {
+        holders.members[i] = in_map->members[i];
+        holders.members[i].is_live = peer_is_live(shards->links, in_map->members[i].node);
     }
     return holders;
 }

@@ -36,7 +36,8 @@ struct rounds {
     struct hash_table by_number;
     struct hash_table by_time; /* By write timestamp, which a node never repeats. */
     uint64_t last_number;
-    uint64_t look_at_ms;
+    uint64_t look_at_ms;   /* When all open rounds are advanced next. */
+    struct buf woken;      /* Numbers of the rounds whose turn in their pipeline may have come. */
     uint64_t answer_bytes; /* Bytes of answers held by open rounds. */
 };
 
@@ -83,6 +84,7 @@ void rounds_deinit(struct leaderless_shards *shards)
 {
     hash_table_deinit(&shards->rounds->by_number);
     hash_table_deinit(&shards->rounds->by_time);
+    buf_deinit(&shards->rounds->woken);
     heap_free(shards->rounds);
     shards->rounds = NULL;
 }
@@ -107,7 +109,7 @@ static void wake_next(const struct round *round)
 {
     const struct node_request *next = round->request->order.next;
     if (next != NULL && next->state == REQUEST_COORDINATED && next->round->awaits_turn) {
-        round->shards->rounds->look_at_ms = round->shards->ctx->now_ms;
+        buf_append_uint(&round->shards->rounds->woken, next->round->number, sizeof(uint64_t));
     }
 }
 
@@ -134,7 +136,7 @@ void round_drop(struct node_request *request)
     hash_link_remove(&round->id_link);
     hash_link_remove(&round->time_link);
     payload_unref(round->record);
-    for (size_t i = 0; i < REPLICAS_MAX; i++) {
+    for (size_t i = 0; i < REPLICAS_MAX && !round->is_write; i++) {
         drop_answer(round, i);
     }
     heap_free(round->read);
@@ -327,8 +329,9 @@ static struct round *round_new(struct leaderless_shards *shards, struct node_req
  * lost. */
 static bool lacks_past(const struct round *round)
 {
-    const struct leaderless_replica *replica = round_replica(round);
-    if (round->alone_until_ms == 0 || round->is_begun || replica == NULL) {
+    const bool may_wait = round->alone_until_ms != 0 && !round->is_begun;
+    const struct leaderless_replica *replica = may_wait ? round_replica(round) : NULL;
+    if (replica == NULL) {
         return false;
     }
     const struct holders holders = leaderless_holders(round->shards, round->request->group);
@@ -554,11 +557,8 @@ struct round *round_find(const struct leaderless_shards *shards, uint64_t number
     return NULL;
 }
 
-static void on_confirmation(struct leaderless_shards *shards,
-                            uint64_t number,
-                            const struct write_confirm *confirm)
+static void on_confirmation(struct round *round, const struct write_confirm *confirm)
 {
-    struct round *round = round_find(shards, number);
     if (round != NULL && round->is_write && round->is_begun) {
         write_round_confirmed(&round->write, confirm);
         advance_round(round);
@@ -574,7 +574,7 @@ void rounds_written(struct leaderless_shards *shards, const struct leaderless_en
     if (round != NULL && round->copy.kind == COPY_NONE) {
         round->has_replaced = entry->has_replaced;
     }
-    on_confirmation(shards, entry->answer_to.request, &confirm);
+    on_confirmation(round, &confirm);
 }
 
 void rounds_confirmed(struct leaderless_shards *shards,
@@ -583,7 +583,7 @@ void rounds_confirmed(struct leaderless_shards *shards,
 {
     const struct write_confirm confirm = {
         .node = from, .map_version = message->map_version, .dot = message->dot};
-    on_confirmation(shards, message->request, &confirm);
+    on_confirmation(round_find(shards, message->request), &confirm);
 }
 
 /* Fibonacci hashing, because timestamps may differ only in their milliseconds or only in their
@@ -758,12 +758,9 @@ void rounds_wake(struct leaderless_shards *shards)
     shards->rounds->look_at_ms = shards->ctx->now_ms;
 }
 
-void rounds_turn(struct leaderless_shards *shards)
+static void advance_all(struct leaderless_shards *shards)
 {
     struct rounds *rounds = shards->rounds;
-    if (shards->ctx->now_ms < rounds->look_at_ms) {
-        return;
-    }
     /* The list is detached first, because a round that still waits joins it again. */
     struct list due;
     list_take_all(&due, &rounds->open);
@@ -777,7 +774,23 @@ void rounds_turn(struct leaderless_shards *shards)
     rounds->look_at_ms = list_is_empty(&rounds->open) ? UINT64_MAX : shards->ctx->now_ms + LOOK_MS;
 }
 
+void rounds_turn(struct leaderless_shards *shards)
+{
+    struct rounds *rounds = shards->rounds;
+    if (shards->ctx->now_ms >= rounds->look_at_ms) {
+        advance_all(shards);
+    }
+    while (buf_size(&rounds->woken) > 0) {
+        struct reader r = reader_of(buf_bytes(&rounds->woken));
+        struct round *round = round_find(shards, read_u64(&r));
+        buf_trim(&rounds->woken, sizeof(uint64_t));
+        if (round != NULL && round->awaits_turn) {
+            advance_round(round);
+        }
+    }
+}
+
 uint64_t rounds_deadline(const struct leaderless_shards *shards)
 {
-    return shards->rounds->look_at_ms;
+    return buf_size(&shards->rounds->woken) > 0 ? shards->ctx->now_ms : shards->rounds->look_at_ms;
 }

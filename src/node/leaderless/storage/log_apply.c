@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "base/mark.h"
 #include "base/min_max.h"
+#include "base/prefetch.h"
 #include "db/machine/prefetch.h"
 #include "db/machine/versions.h"
 #include "node/background/pacer.h"
@@ -22,6 +23,8 @@
 
 /* How often a stalled engine is tried again. */
 #define STALLED_POLL_MS 2
+/* So much of a payload holds its dependencies, its key and a small value. */
+#define PAYLOAD_PREFETCH_SIZE 320
 
 static bool has_value(const struct leaderless_shards *shards, const struct version *version)
 {
@@ -174,10 +177,14 @@ static void prefetch_entries(const struct leaderless_replica *replica,
 {
     size_t count = 0;
     for (; count < PREFETCH_REQUESTS_MAX && is_durable(replica, first + count); count++) {
-        const struct leaderless_entry *entry = leaderless_entry_at(replica, first + count);
-        keys[count] = (struct placed_key){0};
+        prefetch_memory(leaderless_entry_at(replica, first + count)->payload,
+                        PAYLOAD_PREFETCH_SIZE);
+    }
+    for (size_t i = 0; i < count; i++) {
+        const struct leaderless_entry *entry = leaderless_entry_at(replica, first + i);
+        keys[i] = (struct placed_key){0};
         if (entry->kind != LEADERLESS_ENTRY_JUMP) {
-            keys[count].key = leaderless_record_key(payload_bytes(entry->payload));
+            keys[i].key = leaderless_record_key(payload_bytes(entry->payload));
         }
     }
     machine_prefetch(&replica->machine, keys, count);

@@ -20,6 +20,8 @@
 /* Unflushed entries that have left memory may reach this multiple of the log's usual size. That
  * bounds what a restart replays. */
 #define UNFLUSHED_KEEPS 2
+/* Stable entries have left the CPU's caches, so a payload is prefetched this many entries early. */
+#define PREFETCH_AHEAD 8
 
 /* Whether no stream refers to the entry any more. */
 static bool is_free(struct leaderless_replica *replica, const struct leaderless_entry *entry)
@@ -126,6 +128,10 @@ static void drop_delivered(struct leaderless_replica *replica)
         } else if (replica->unflushed->bytes >= most) {
             flush(replica->shards);
             return;
+        }
+        if (replica->first + PREFETCH_AHEAD <= replica->last) {
+            __builtin_prefetch(
+                leaderless_entry_at(replica, replica->first + PREFETCH_AHEAD)->payload, 1);
         }
         replica->unflushed->bytes += entry->payload->size + REPLICA_LOG_ENTRY_OVERHEAD;
         drop_first(replica);

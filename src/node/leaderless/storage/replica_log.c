@@ -41,10 +41,14 @@ struct bytes leaderless_deps_of(const struct leaderless_shards *shards,
                                 const struct token *token,
                                 uint8_t room[DEPS_SIZE_MAX])
 {
-    struct token kept = *token;
-    token_drop_stable(&kept, shards->stable.time);
-    return token_is_kept(&kept, shards->stable.time)
-               ? deps_encode(&kept, node_has_version(shards->ctx, CLUSTER_VERSION_8), room)
+    struct token kept;
+    if (token->floor < shards->stable.time) {
+        kept = *token;
+        token_drop_stable(&kept, shards->stable.time);
+        token = &kept;
+    }
+    return token_is_kept(token, shards->stable.time)
+               ? deps_encode(token, node_has_version(shards->ctx, CLUSTER_VERSION_8), room)
                : bytes_of(NULL, 0);
 }
 
