@@ -427,6 +427,13 @@ static void read_question(struct reader *r, struct leaderless_message *message)
     message->hash = read_u64(r);
 }
 
+static void read_key_and_record(struct reader *r, struct leaderless_message *message)
+{
+    message->key = read_sized(r);
+    message->record = read_record(r, false);
+    r->failed = r->failed || !is_key(message->key);
+}
+
 /* Reads all fields except those of a RANGE and the records of STATE and COMPARED. */
 static void read_fields(struct reader *r, struct leaderless_message *message)
 {
@@ -446,9 +453,7 @@ static void read_fields(struct reader *r, struct leaderless_message *message)
     case LEADERLESS_MSG_CONFIRM:
         message->request = read_u64(r);
         message->dot = read_dot(r);
-        message->key = read_sized(r);
-        message->record = read_record(r, false);
-        r->failed = r->failed || !is_key(message->key);
+        read_key_and_record(r, message);
         return;
     case LEADERLESS_MSG_CONFIRMED:
         message->request = read_u64(r);
@@ -460,9 +465,7 @@ static void read_fields(struct reader *r, struct leaderless_message *message)
         message->request = read_u64(r);
         message->number = read_u32(r);
         message->asks = read_flag(r);
-        message->key = read_sized(r);
-        message->record = read_record(r, false);
-        r->failed = r->failed || !is_key(message->key);
+        read_key_and_record(r, message);
         return;
     case LEADERLESS_MSG_ANSWER:
         message->request = read_u64(r);

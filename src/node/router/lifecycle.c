@@ -12,6 +12,7 @@
 #include "node/router/dispatch/dispatch.h"
 #include "node/router/engine/raft_engine.h"
 #include "node/router/forward/forwarding.h"
+#include "node/router/forward/own_copy.h"
 #include "node/router/key_stats/key_stats.h"
 #include "node/router/long_runs/long_runs.h"
 #include "node/router/map/map_change.h"
@@ -84,7 +85,9 @@ void requests_begin_turn(struct router *router)
     requests_dispatch(router);
     struct node_request *held = lanes_next_start(router);
     while (held != NULL) {
-        if (!cross_shard_lead_group(router, held)) {
+        if (held->state == REQUEST_ANSWERED) {
+            own_copy_deliver(router, held);
+        } else if (!cross_shard_lead_group(router, held)) {
             request_first_try(router, held);
         }
         requests_dispatch(router);

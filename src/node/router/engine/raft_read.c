@@ -15,7 +15,6 @@
 #include "node/router/engine/raft_engine.h"
 #include "node/router/engine/unlogged_write.h"
 #include "node/router/forward/forwarding.h"
-#include "node/router/forward/large_replies.h"
 #include "node/router/forward/own_copy.h"
 #include "node/router/long_reads/long_read.h"
 #include "node/router/read/async_read.h"
@@ -99,7 +98,7 @@ static void read_data(struct router *router,
     if (!waits && is_long) {
         long_read_start(router, replica, request, 0);
     } else if (!waits && (read_err != Q_OK || !time_tick_wait(replica, request, due_ms))) {
-        if (buf_size(reply) > SMALL_REPLY_MAX && request_is_remote(request)) {
+        if (buf_size(reply) >= OWN_COPY_BYTES_MIN && request_is_remote(request)) {
             own_copy_compare(replica, request, buf_bytes(reply));
         }
         request_finish(router, request, buf_bytes(reply));

@@ -438,6 +438,8 @@ static void take_answer(struct router *router,
     }
     if (answer.size > SMALL_REPLY_MAX) {
         ledger_take(router->ctx->ledger, METER_REPLY_COPIES * answer.size);
+    }
+    if (answer.size >= OWN_COPY_BYTES_MIN) {
         own_copy_note_large(router, request);
     }
     const bool may_be_slowed = forward_may_be_slowed(request);

@@ -6,8 +6,6 @@
 #include "node/groups/groups.h"
 #include "node/raft/replica.h"
 #include "node/router/forward/forwarding.h"
-#include "node/router/forward/large_replies.h"
-#include "node/router/read/async_read.h"
 #include "node/router/request/pipeline_private.h"
 #include "node/router/request/requests.h"
 #include "node/router/request/router_state.h"
@@ -18,10 +16,6 @@
 #define SPARE_BYTES_MAX ((size_t)64 * 1024)
 /* The pause after a failed offer, which has cost a round trip. */
 #define PAUSE_MS 250
-/* A read that awaits its turn keeps a note as its reply: this byte, with which no reply begins, and
- * the offered time. */
-#define NOTE_KIND 0
-#define NOTE_SIZE 9
 
 hlc_time own_copy_offer(const struct router *router, const struct node_request *request)
 {
@@ -54,7 +48,7 @@ static bool is_unchanged(struct replica *replica,
 
 static bool is_value(struct bytes reply)
 {
-    return reply.size > SMALL_REPLY_MAX && reply.data[0] == REPLY_BULK;
+    return reply.size >= OWN_COPY_BYTES_MIN && reply.data[0] == REPLY_BULK;
 }
 
 void own_copy_compare(struct replica *replica, struct node_request *request, struct bytes reply)
@@ -71,9 +65,13 @@ static bool read_copy(struct router *router,
                       struct buf *reply)
 {
     uint64_t due_ms = 0;
-    async_read_begin_read(router, request);
+    const struct fetcher *fetcher = router->ctx->env->fetcher;
+    if (fetcher != NULL) {
+        fetcher->begin_try(fetcher->context);
+    }
     const int err = machine_read_at(&replica->machine, &request->request, 0, reply, &due_ms);
-    const bool has_missed = async_read_end_test(router);
+    struct engine_miss miss;
+    const bool has_missed = fetcher != NULL && fetcher->end_try(fetcher->context, &miss);
     node_check_read(router->ctx, err);
     return err == Q_OK && !has_missed && is_value(buf_bytes(reply)) &&
            replica->machine.met_hlc == request->version.hlc;
@@ -107,19 +105,19 @@ bool own_copy_take(struct router *router, struct node_request *request, struct b
     if (!reader_is_done(&r)) {
         return false;
     }
-    uint8_t note[NOTE_SIZE] = {NOTE_KIND};
+    uint8_t note[1 + sizeof offered] = {OVERLAP_NOTE};
     memcpy(note + 1, &offered, sizeof offered);
     const bool is_early = request->order.overlaps && request->order.previous != NULL;
     return (is_early && overlap_keep_reply(router, request, bytes_of(note, sizeof note))) ||
            finish(router, request, offered);
 }
 
-bool own_copy_deliver(struct router *router, struct node_request *request, struct bytes kept)
+void own_copy_deliver(struct router *router, struct node_request *request)
 {
-    struct reader r = reader_of(kept);
-    if (read_u8(&r) != NOTE_KIND || r.failed) {
-        request_finish(router, request, kept);
-        return true;
+    struct reader r = reader_of(payload_bytes(request->early_reply));
+    (void)read_u8(&r); /* OVERLAP_NOTE. */
+    if (!finish(router, request, read_u64(&r))) {
+        request->order.is_stale = true;
+        lanes_wake(router, request);
     }
-    return finish(router, request, read_u64(&r));
 }

@@ -12,11 +12,14 @@
 
 #include "node/router/request/node_request.h"
 
+/* A shorter reply costs less to send than to look up again. */
+#define OWN_COPY_BYTES_MIN 2048
+
 struct replica;
 
 /* Returns the time to offer with the request; 0 = none. */
 hlc_time own_copy_offer(const struct router *router, const struct node_request *request);
-/* Call it when the leader has answered the request with more than SMALL_REPLY_MAX bytes. */
+/* Call it when the leader has answered the request with OWN_COPY_BYTES_MIN bytes or more. */
 void own_copy_note_large(struct router *router, const struct node_request *request);
 /* On the leader, before a forwarded read ends with `reply`: sets its `is_same` if the origin has
  * offered a copy that holds this value. */
@@ -25,8 +28,7 @@ void own_copy_compare(struct replica *replica, struct node_request *request, str
  * the rest of a FORWARD_SAME, whose version the request has already. Returns false if the request
  * must be forwarded again. */
 bool own_copy_take(struct router *router, struct node_request *request, struct bytes answer);
-/* Ends an ANSWERED read with the reply that it has kept, or with the local value if own_copy_take
- * has left that for later. Returns false if the read must run again. */
-bool own_copy_deliver(struct router *router, struct node_request *request, struct bytes kept);
+/* Ends a read that own_copy_take has left for its turn, or makes it run again. */
+void own_copy_deliver(struct router *router, struct node_request *request);
 
 #endif

@@ -18,7 +18,8 @@ struct pipeline_lanes {
 void lanes_init(struct router *router);
 void lanes_deinit(struct router *router);
 /* Releases the next held request whose turn has come, or returns NULL. The caller must start it
- * before it asks again, because the one behind it may follow it. */
+ * before it asks again, because the one behind it may follow it. An ANSWERED one lacks only its
+ * value. */
 struct node_request *lanes_next_start(struct router *router);
 /* Whether requests wait for lanes_next_start or for dispatch. */
 bool requests_have_work(const struct router *router);

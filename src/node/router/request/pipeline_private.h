@@ -56,6 +56,11 @@ void overlap_begin(const struct router *router, struct node_request *read);
 void overlap_check_keys(struct router *router, struct node_request *read);
 /* Keeps a reply until the read heads its lane. Returns false if the read must run again instead. */
 bool overlap_keep_reply(struct router *router, struct node_request *read, struct bytes reply);
+/* No reply begins with this byte. It begins a note that is kept in place of a reply, whose value is
+ * read when it is due (forward/own_copy.h). */
+#define OVERLAP_NOTE 0
+/* Whether the ANSWERED head of a lane has kept a note, and is due. */
+bool overlap_lacks_value(const struct node_request *head);
 /* Call it when the head of a lane is about to be answered. */
 void overlap_pass_on(const struct node_request *read);
 /* Answers the ANSWERED head of a lane. If its reply is stale, it and the reads behind it become

@@ -12,7 +12,6 @@
 #include "node/context/payload.h"
 #include "node/groups/groups.h"
 #include "node/raft/replica.h"
-#include "node/router/forward/own_copy.h"
 #include "node/router/request/pipeline_private.h"
 #include "node/router/request/results.h"
 
@@ -99,16 +98,25 @@ Q_NOINLINE void overlap_pass_on(const struct node_request *read)
     }
 }
 
+static bool may_deliver(const struct node_request *head)
+{
+    return !head->order.is_stale && !pipeline_halts(head->pipeline, &head->order);
+}
+
+bool overlap_lacks_value(const struct node_request *head)
+{
+    const struct bytes kept = payload_bytes(head->early_reply);
+    return kept.size > 0 && kept.data[0] == OVERLAP_NOTE && may_deliver(head);
+}
+
 Q_NOINLINE bool overlap_deliver(struct router *router, struct node_request *head)
 {
-    if (!head->order.is_stale && !pipeline_halts(head->pipeline, &head->order)) {
+    if (may_deliver(head)) {
         Q_MARK(READ_OVERLAPPED);
         struct payload *reply = payload_ref(head->early_reply);
-        const bool has_ended = own_copy_deliver(router, head, payload_bytes(reply));
+        request_finish(router, head, payload_bytes(reply));
         payload_unref(reply);
-        if (has_ended) {
-            return true;
-        }
+        return true;
     }
     Q_MARK(READ_BEHIND_LATE_ONE);
     for (struct node_request *read = head; read != NULL && read->state != REQUEST_HELD;

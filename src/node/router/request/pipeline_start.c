@@ -193,6 +193,9 @@ struct node_request *lanes_next_start(struct router *router)
             start_backlog(router, request->pipeline);
             continue;
         }
+        if (request->state == REQUEST_ANSWERED && overlap_lacks_value(request)) {
+            return request;
+        }
         if (request->state == REQUEST_ANSWERED && overlap_deliver(router, request)) {
             continue;
         }
