@@ -6,62 +6,11 @@
 #include <openssl/evp.h>
 #include <sodium.h>
 
-/* Long input is encoded in blocks, which is several times faster than OpenSSL. */
-#define BLOCK_BYTES  48
-#define BLOCK_DIGITS 64
-
-/* Splits 6 bytes into 8 numbers of 6 bits, one in each byte of the little-endian result. Reads 2
- * more bytes. */
-static uint64_t spread(const uint8_t *in)
-{
-    uint64_t x = 0;
-    memcpy(&x, in, sizeof x);
-    x = __builtin_bswap64(x);
-    x = x >> 40 | (x << 16 & UINT64_C(0x00ffffff00000000));
-    x = (x >> 12 & UINT64_C(0x00000fff00000fff)) | (x << 16 & UINT64_C(0x0fff00000fff0000));
-    return (x >> 6 & UINT64_C(0x003f003f003f003f)) | (x << 8 & UINT64_C(0x3f003f003f003f00));
-}
-
-/* Adds the distance from each range of the alphabet to the next. Without a table or a branch, the
- * compiler can use vector instructions. */
-static uint8_t digit_of(int8_t number)
-{
-    return (uint8_t)('A' + number + (-(number > 25) & ('a' - 'Z' - 1)) -
-                     (-(number > 51) & ('z' + 1 - '0')) - (-(number > 61) & ('9' + 1 - '+')) +
-                     (-(number > 62) & ('/' - '+' - 1)));
-}
-
-static void spread_block(const uint8_t *in, uint8_t *out)
-{
-    for (size_t i = 0; i < BLOCK_DIGITS / 8; i++) {
-        const uint64_t numbers = spread(in + 6 * i);
-        memcpy(out + 8 * i, &numbers, sizeof numbers);
-    }
-}
-
-static void translate_block(uint8_t *digits)
-{
-    for (size_t i = 0; i < BLOCK_DIGITS; i++) {
-        digits[i] = digit_of((int8_t)digits[i]);
-    }
-}
-
 void base64_append(struct buf *out, struct bytes bytes)
 {
     Q_CHECK(bytes.size <= INT_MAX / 2);
     uint8_t *room = buf_reserve(out, (bytes.size + 2) / 3 * 4 + 1);
-    const size_t blocks = bytes.size > 2 ? (bytes.size - 2) / BLOCK_BYTES : 0;
-    for (size_t i = 0; i < blocks; i++) {
-        spread_block(bytes.data + i * BLOCK_BYTES, room + i * BLOCK_DIGITS);
-    }
-    for (size_t i = 0; i < blocks; i++) {
-        translate_block(room + i * BLOCK_DIGITS);
-    }
-    const size_t done = blocks * BLOCK_BYTES;
-    const int rest =
-        EVP_EncodeBlock(room + blocks * BLOCK_DIGITS, done > 0 ? bytes.data + done : bytes.data,
-                        (int)(bytes.size - done));
-    buf_added(out, blocks * BLOCK_DIGITS + (size_t)rest);
+    buf_added(out, (size_t)EVP_EncodeBlock(room, bytes.data, (int)bytes.size));
 }
 
 /* libsodium's decoder is no alternative: version 1.0.18 takes any byte above 127 for a digit. */

@@ -1,14 +1,11 @@
 #include "front/http/json_text.h"
 
-#include "base/min_max.h"
 #include "base/os/binary_text.h"
 #include "base/text/utf8.h"
 
 #include <stdio.h>
 
 #define REPLACEMENT "\xef\xbf\xbd" /* U+FFFD. */
-/* Long text is examined in blocks of this many bytes. */
-#define BLOCK_SIZE 32
 
 /* Returns an upper bound on the number of values: each but the first follows a ',', '[' or '{'
  * outside a string. */
@@ -81,62 +78,24 @@ json_t *json_text_load(struct bytes text, size_t flags)
     return json_text_parse(text, flags, &fault);
 }
 
-/* Whether the byte needs no escape and is a whole character. It has no branch, so that the compiler
- * can test a block with vector instructions. */
-static uint8_t is_plain(uint8_t c)
-{
-    return (uint8_t)((uint8_t)(c - ' ') < 0x7f - ' ') & (uint8_t)(c != '"') & (uint8_t)(c != '\\');
-}
-
-static bool is_block_plain(const uint8_t *block)
-{
-    uint8_t all = 1;
-    for (size_t i = 0; i < BLOCK_SIZE; i++) {
-        all &= is_plain(block[i]);
-    }
-    return all != 0;
-}
-
-static bool is_block_ascii(const uint8_t *block)
-{
-    uint64_t words[BLOCK_SIZE / 8];
-    memcpy(words, block, sizeof words);
-    return ((words[0] | words[1] | words[2] | words[3]) & UINT64_C(0x8080808080808080)) == 0;
-}
-
 bool json_text_is_sound(struct bytes text)
 {
     size_t at = 0;
     while (at < text.size) {
-        while (text.size - at >= BLOCK_SIZE && is_block_ascii(text.data + at)) {
-            at += BLOCK_SIZE;
+        const bool is_ascii = text.data[at] < 0x80;
+        const size_t size =
+            is_ascii ? 1 : utf8_character_size(bytes_of(text.data + at, text.size - at));
+        if (size == 0) {
+            return false;
         }
-        for (const size_t end = min_u64(at + BLOCK_SIZE, text.size); at < end;) {
-            const size_t size = text.data[at] < 0x80
-                                    ? 1
-                                    : utf8_character_size(bytes_of(text.data + at, text.size - at));
-            if (size == 0) {
-                return false;
-            }
-            at += size;
-        }
+        at += size;
     }
     return true;
 }
 
-/* Returns the end of the run of plain bytes that begins at `at`. The first ones are tested singly,
- * because text with many escapes has short runs. */
-static size_t skip_plain(struct bytes text, size_t at)
+static bool is_plain(uint8_t c)
 {
-    const size_t blocks_from = at + BLOCK_SIZE / 2;
-    while (at < text.size && is_plain(text.data[at])) {
-        if (++at == blocks_from) {
-            while (text.size - at >= BLOCK_SIZE && is_block_plain(text.data + at)) {
-                at += BLOCK_SIZE;
-            }
-        }
-    }
-    return at;
+    return c >= ' ' && c < 0x7f && c != '"' && c != '\\';
 }
 
 /* Prints one character that needs an escape or has several bytes. Returns its size in `text`. */
@@ -164,7 +123,10 @@ void json_text_print(struct buf *out, struct bytes text)
     buf_append_text(out, "\"");
     size_t at = 0;
     while (at < text.size) {
-        const size_t end = skip_plain(text, at);
+        size_t end = at;
+        while (end < text.size && is_plain(text.data[end])) {
+            end++;
+        }
         buf_append(out, bytes_of(text.data + at, end - at));
         at = end;
         if (at < text.size) {

@@ -1,6 +1,5 @@
 /* base/os/binary_text: the examples of RFC 4648, and one text for one value. */
 #include "base/os/binary_text.h"
-#include "base/prng.h"
 #include "harness/test.h"
 
 static bool is_pair(const char *plain, const char *text)
@@ -58,27 +57,5 @@ TEST(only_the_canonical_text_of_a_value_is_accepted)
             text[change / 256] = (uint8_t)change;
             EXPECT(is_refused_or_canonical(bytes_of(text, sizeof text)));
         }
-    }
-}
-
-TEST(long_input_is_encoded_as_its_groups_of_three_bytes_are)
-{
-    struct prng prng;
-    prng_init(&prng, 1);
-    for (size_t i = 0; i < 3000; i++) {
-        uint8_t data[300];
-        const size_t size = i % sizeof data;
-        for (size_t k = 0; k < size; k++) {
-            data[k] = (uint8_t)prng_next(&prng);
-        }
-        struct buf whole = {0};
-        struct buf groups = {0};
-        base64_append(&whole, bytes_of(data, size));
-        for (size_t at = 0; at < size; at += 3) {
-            base64_append(&groups, bytes_of(data + at, size - at < 3 ? size - at : 3));
-        }
-        EXPECT(bytes_equal(buf_bytes(&whole), buf_bytes(&groups)));
-        buf_deinit(&whole);
-        buf_deinit(&groups);
     }
 }

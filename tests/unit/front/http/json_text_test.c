@@ -5,7 +5,6 @@
 #include "harness/test.h"
 
 #include <jansson.h>
-#include <stdio.h>
 #include <string.h>
 
 static bool prints(struct bytes text, const char *expected)
@@ -44,38 +43,6 @@ TEST(bytes_that_are_no_text_are_marked)
         }
         memcpy(expected + 1 + 3 * strlen(wrong[i]), "\"", 2);
         EXPECT(prints(bytes_of_text(wrong[i]), expected));
-    }
-}
-
-TEST(any_byte_at_any_place_of_a_long_text_is_treated_as_it_is_alone)
-{
-    for (size_t at = 0; at < 150; at++) {
-        for (unsigned byte = 0; byte < 256; byte++) {
-            uint8_t data[150];
-            memset(data, 'x', sizeof data);
-            data[at] = (uint8_t)byte;
-            struct buf alone = {0};
-            json_text_print(&alone, bytes_of(data + at, 1));
-            char expected[200];
-            (void)snprintf(expected, sizeof expected, "\"%.*s%.*s%.*s\"", (int)at,
-                           (const char *)data, (int)buf_size(&alone) - 2,
-                           (const char *)buf_bytes(&alone).data + 1, (int)(sizeof data - at - 1),
-                           (const char *)data + at + 1);
-            buf_deinit(&alone);
-            REQUIRE(prints(bytes_of(data, sizeof data), expected));
-            EXPECT(json_text_is_sound(bytes_of(data, sizeof data)) == (byte < 0x80));
-        }
-    }
-}
-
-TEST(a_character_is_sound_at_any_place_of_a_long_text)
-{
-    for (size_t at = 0; at + 3 <= 150; at++) {
-        uint8_t data[150];
-        memset(data, 'x', sizeof data);
-        memcpy(data + at, (const uint8_t[]){0xe6, 0xbc, 0xa2}, 3);
-        EXPECT(json_text_is_sound(bytes_of(data, sizeof data)));
-        EXPECT(!json_text_is_sound(bytes_of(data, at + 2)));
     }
 }
 
