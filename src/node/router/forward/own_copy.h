@@ -13,7 +13,7 @@
 #include "node/router/request/node_request.h"
 
 /* A shorter reply costs less to send than to look up again. */
-#define OWN_COPY_BYTES_MIN 2048
+#define OWN_COPY_BYTES_MIN 1024
 
 struct replica;
 
