@@ -36,6 +36,7 @@ static enum history_outcome read_error(struct testbed *bed,
     }
     if (trip->status == 404 && call->verb != ORDER_PUT &&
         http_trip_contains(trip, "key does not exist")) {
+        call->found_nothing = call->verb == ORDER_DELETE;
         return call->verb == ORDER_GET ? HISTORY_OK : HISTORY_FAILED;
     }
     call->is_metadata_refused = http_trip_contains(trip, "causal_payload is not valid");
@@ -62,6 +63,8 @@ static enum history_outcome send_call(struct testbed *bed, struct key_call *call
     }
     const int status = http_trip_send(bed, call->place, &trip);
     const bool is_done = status == 200 || (status == 201 && is_put);
+    call->found_value = is_put && status == 200;
+    call->found_nothing = is_put && status == 201;
     if (is_done && call->session != ORDER_NO_SESSION) {
         http_trip_take_string(bed, &trip, "causal_payload", call->metadata);
     }
