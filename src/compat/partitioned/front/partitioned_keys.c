@@ -2,16 +2,22 @@
  *
  * DESIGN
  *
- *   GET      find                 -> the value, or 404
- *   PUT      find, write, spread  -> 201 for a new key, 200 for an existing one
- *   DELETE   find, write, spread  -> 200, or 404 and nothing is written
+ *   GET                    find        -> the value, or 404
+ *   PUT with a payload     put         -> 201 for a new key, 200 for an existing one
+ *   PUT without            find, write -> the same
+ *   DELETE                 find, write -> 200, or 404 and nothing is written
  *
  * Find is a causal read. Without a causal_payload the nearest replica may be behind, so all
  * reachable replicas are searched before a key is reported missing. The write needs only one
- * replica's acknowledgement, so it works on every side of a network partition. Spread is a read at
- * level ALL, whose read repair copies the write to the other replicas, so that the next request
- * finds it on any node. Unlike a write at a higher level, this read can fail harmlessly: nothing
- * has to be undone or repeated.
+ * replica's acknowledgement, so it works on every side of a network partition. It waits briefly for
+ * the others, so that the next request finds it on any node.
+ *
+ * Put is a write that also finds (write_copy.h). If it is refused, the other stages follow. A
+ * DELETE cannot do so: once it has gone to a silent replica, no 404 could promise that nothing is
+ * written.
+ *
+ * Before cluster version 8, a write neither finds nor waits. It is followed by spread, a read at
+ * level ALL whose read repair copies it to the other replicas.
  *
  * Clients wait 1 s. Each stage is one node request, which the node retries on another replica if
  * needed.
@@ -26,17 +32,23 @@
 #include "node/context/causal.h"
 #include "node/control/membership/split_brain.h"
 #include "node/leaderless/rounds/retry.h"
+#include "node/leaderless/rounds/write_copy.h"
 
-#define ALL_MS    800 /* Timeout of the whole client request. */
-#define SPREAD_MS 100 /* Timeout of the search and spread stages, which may fail. */
+#define ALL_MS 800 /* Timeout of the whole client request. */
+/* Timeout of the search and spread stages, which may fail. */
+#define SPREAD_MS WRITE_COPY_SPREAD_MS
+
+_Static_assert(WRITE_COPY_READ_WINDOW_MS < ALL_MS, "a put is not logged after it has timed out");
 
 #define NO_KEY   "key does not exist"
 #define NOT_TEXT "value is not UTF-8 text: it was written through another interface"
 
 /* A read at level ALL falls back to a majority. */
 static const struct retry_policy RETRY = {.weakest = LEVEL_QUORUM};
+static const struct retry_policy WRITE = {.spreads = true};
+static const struct retry_policy PUT = {.reports_lag = true, .reads_key = true, .spreads = true};
 
-enum stage { FINDING, SEARCHING, WRITING, SPREADING };
+enum stage { PUTTING, FINDING, SEARCHING, WRITING, SPREADING };
 
 struct key_work {
     struct http_task task;
@@ -45,6 +57,7 @@ struct key_work {
     enum stage stage;
     uint64_t until_ms;
     bool has_payload;
+    bool has_version_8; /* The cluster's, when the request came. */
     bool existed;
     uint64_t written_ms; /* When the value was written or the key deleted. */
     struct buf key;
@@ -130,6 +143,14 @@ static void answer_written(struct http_session *http)
 
 static void on_reply(struct node_request *request, struct bytes reply);
 
+static const struct retry_policy *policy_of(const struct key_work *work)
+{
+    if (work->stage == PUTTING) {
+        return &PUT;
+    }
+    return work->stage == WRITING && work->has_version_8 ? &WRITE : &RETRY;
+}
+
 /* Returns false if the time is up or the keyspace does not exist. */
 static bool submit_request(struct http_session *http, enum level level)
 {
@@ -142,16 +163,18 @@ static bool submit_request(struct http_session *http, enum level level)
     }
     const uint64_t timeout_ms = min_u64(work->until_ms - now, is_bounded ? SPREAD_MS : ALL_MS);
     const struct bytes args[] = {buf_bytes(&work->key), buf_bytes(&work->value)};
-    const bool writes = work->stage == WRITING;
+    const bool writes = work->stage == WRITING || work->stage == PUTTING;
     const enum op op = writes || (work->op == OP_GET) ? work->op : OP_EXISTS;
-    http->node_request = (struct node_request){.request = {.op = op,
-                                                           .level = level,
-                                                           .keyspace = keyspace->id,
-                                                           .args = args,
-                                                           .arg_count = op == OP_SET ? 2 : 1},
-                                               .timeout_ms = (uint32_t)timeout_ms,
-                                               .retry = &RETRY,
-                                               .token = http->token};
+    http->node_request = (struct node_request){
+        .request = {.op = op,
+                    .flags = work->stage == PUTTING ? REQUEST_SAY_REPLACED : 0,
+                    .level = level,
+                    .keyspace = keyspace->id,
+                    .args = args,
+                    .arg_count = op == OP_SET ? 2 : 1},
+        .timeout_ms = (uint32_t)timeout_ms,
+        .retry = policy_of(work),
+        .token = http->token};
     http_ask_node(http, on_reply);
     return true;
 }
@@ -187,8 +210,13 @@ static void on_key_lookup(struct http_session *http, const struct reply_item *it
 
 static void on_failure(struct http_session *http)
 {
+    if (work_of(http)->stage == PUTTING && !http->node_request.maybe_executed) {
+        enter_stage(http, FINDING, LEVEL_CAUSAL);
+        return;
+    }
     switch (work_of(http)->stage) {
     case FINDING: fail_work(http, 503, "partition is not reachable"); return;
+    case PUTTING:
     case WRITING:
         fail_work(http, 503, "partition does not answer, the write may take effect");
         return;
@@ -206,6 +234,7 @@ static void advance_stage(struct http_session *http, const struct reply_item *it
         work->written_ms = http->node_request.version.hlc >> HLC_COUNTER_BITS;
     }
     switch (work->stage) {
+    case PUTTING: work->existed = !is_missing; break;
     case FINDING:
         if (is_missing && !work->has_payload) {
             enter_stage(http, SEARCHING, LEVEL_ALL);
@@ -214,9 +243,15 @@ static void advance_stage(struct http_session *http, const struct reply_item *it
         on_key_lookup(http, item);
         return;
     case SEARCHING: on_key_lookup(http, item); return;
-    case WRITING: enter_stage(http, SPREADING, LEVEL_ALL); return;
-    case SPREADING: answer_written(http); return;
+    case WRITING:
+        if (!work->has_version_8) {
+            enter_stage(http, SPREADING, LEVEL_ALL);
+            return;
+        }
+        break;
+    case SPREADING: break;
     }
+    answer_written(http);
 }
 
 static void on_reply(struct node_request *request, struct bytes reply)
@@ -318,5 +353,7 @@ void partitioned_serve_key(struct http_session *http)
         fail_work(http, 503, VIEW_NO_WRITES);
         return;
     }
-    enter_stage(http, FINDING, LEVEL_CAUSAL);
+    work->has_version_8 = node_has_version(http->session->front->node->ctx, CLUSTER_VERSION_8);
+    const bool puts = op == OP_SET && work->has_payload && work->has_version_8;
+    enter_stage(http, puts ? PUTTING : FINDING, LEVEL_CAUSAL);
 }

@@ -193,6 +193,8 @@ static void send_attempt(struct retry_state *retry, node_id replica, struct requ
 static struct write_copy next_copy(const struct retry_state *retry)
 {
     struct write_copy copy = retry->copy;
+    copy.reads_key = retry->whole->retry->reads_key;
+    copy.spreads = retry->whole->retry->spreads;
     if (!may_be_written(retry)) {
         copy.needs_value = needs_value(retry);
     } else if (copy.kind == COPY_PROPOSED) {
@@ -316,12 +318,17 @@ static void take_step(struct retry_state *retry)
     const node_id replica = retry->preferred != NODE_NONE ? retry->preferred : next_replica(retry);
     retry->preferred = NODE_NONE;
     retry->due_ms = now_ms(retry) + RETRY_HEDGE_MS;
-    if (now_ms(retry) >= retry->deadline_ms ||
-        (replica == NODE_NONE && !is_waiting && retry->refusers.count > 0)) {
+    const bool is_stuck = replica == NODE_NONE && !is_waiting && retry->refusers.count > 0;
+    /* A write that reads its key fails only when replicas no longer accept its copies. */
+    const bool outwaits_copies = retry->whole->retry->reads_key && retry->whole->maybe_executed;
+    if (now_ms(retry) >= retry->deadline_ms || (is_stuck && !outwaits_copies)) {
         fail_retry(retry);
         return;
     }
-    if (replica == NODE_NONE && is_waiting) {
+    if (outwaits_copies) {
+        retry->due_ms = min_u64(retry->due_ms, retry->deadline_ms);
+    }
+    if (is_stuck || (replica == NODE_NONE && is_waiting)) {
         if (retry->phase == PHASE_WRITING) {
             retry->refusers.count = 0; /* Ask the refusers again: only a result ends the doubt. */
         }
@@ -352,6 +359,7 @@ static void end_with(struct retry_state *retry, struct attempt *attempt)
 {
     keep_reply(retry, attempt);
     retry->whole->refused = attempt->request.refused;
+    retry->whole->request.level = attempt->level;
     enter_phase(retry, PHASE_DONE);
 }
 

@@ -37,10 +37,14 @@ struct retry_policy {
     /* Return CAUSAL and TRYAGAIN errors to the client, even if another replica might serve the
      * request. */
     bool reports_lag;
+    /* For a write's copies, as in write_copy.h. Both need cluster version 8. */
+    bool reads_key;
+    bool spreads;
 };
 
 /* Runs a read of keys of one shard, or a plain SET or DEL of one key. The request is not ordered in
  * its connection's pipeline, so the caller must await the reply before it submits another.
+ * After a result, request->request.level is the level at which it was served.
  *
  * A caller that itself repeats a write at other nodes first submits it as COPY_QUERY, and then as
  * COPY_ORDERED with the stamp from that reply.

@@ -55,7 +55,8 @@ struct round {
     int64_t answer;    /* The integer reply of an operation on a CRDT value. */
     uint64_t sealed;   /* The replica's reshard seal (write stop), saved when it is freed. */
     struct write_copy copy;
-    bool is_superseded; /* Retried writes: the replica has this write or a newer one. */
+    uint64_t spread_until_ms; /* With copy.spreads: the end of that wait; 0 = it has not begun. */
+    bool is_superseded;       /* Retried writes: the replica has this write or a newer one. */
     struct token token;
     struct bytes key;   /* Borrowed from the request's payload. */
     struct bytes value; /* Borrowed. The value of a SET, or the member asked for. */
@@ -100,15 +101,19 @@ struct holders round_holders_to_ask(const struct round *round);
 bool round_end_read(struct round *round,
                     const struct leaderless_record *record,
                     const struct vector *seen);
+/* Adds to the round's token a version that it has read, with that version's dependencies. */
+void round_add_dependencies(struct round *round, const struct leaderless_record *record);
 
 /* round_digest.c: like round_advance_read, until the stage is DIGEST_GIVEN_UP. */
 bool round_advance_digest(struct round *round);
 /* Records a peer's answer to the round's digest. `map_version` is the peer's. */
 void round_take_verdict(struct round *round, node_id from, uint64_t map_version, bool is_same);
 
-/* round_copy.c: returns the timestamp shared by the attempts of a retried write, which this
- * attempt's own timestamp must exceed; 0 = none, or too far ahead. */
-hlc_time round_copy_time(const struct round *round);
+/* round_copy.c: returns the time that the timestamp of an attempt of a retried write must exceed:
+ * the one that its attempts share, or for COPY_QUERY the key's. 0 = none, or too far ahead. */
+hlc_time round_copy_time(const struct round *round, struct leaderless_replica *replica);
+/* Whether a write that has reached its level still waits for other replicas (`spreads`). */
+bool round_is_spreading(struct round *round, const struct holders *holders);
 /* Whether to log an attempt of a retried write at `time`. If not, the round has been answered and
  * freed. */
 bool round_admit_copy(struct round *round, struct leaderless_replica *replica, hlc_time time);
@@ -127,6 +132,8 @@ enum query_phase_outcome round_run_query(struct round *round, struct leaderless_
 void round_take_query_answer(struct round *round,
                              node_id from,
                              const struct leaderless_message *answer);
+/* Whether the replica and the answers so far have the token's writes that the write must know. */
+bool round_is_covered(const struct round *round, const struct leaderless_replica *replica);
 /* True if the client may have seen writes to CRDT values that the replica still lacks. */
 bool round_find_gap(const struct round *round,
                     const struct leaderless_replica *replica,

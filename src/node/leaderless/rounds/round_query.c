@@ -55,7 +55,7 @@ static bool is_overwrite(const struct round *round)
            !round->is_addition;
 }
 
-static bool is_covered(const struct round *round, const struct leaderless_replica *replica)
+bool round_is_covered(const struct round *round, const struct leaderless_replica *replica)
 {
     struct cover_gap gap;
     return is_overwrite(round) ? !round_find_gap(round, replica, &gap)
@@ -65,7 +65,7 @@ static bool is_covered(const struct round *round, const struct leaderless_replic
 static bool must_ask(const struct round *round, const struct leaderless_replica *replica)
 {
     return round->level >= LEADERLESS_QUORUM ||
-           (round->level == LEADERLESS_CAUSAL && !is_covered(round, replica));
+           (round->level == LEADERLESS_CAUSAL && !round_is_covered(round, replica));
 }
 
 static void begin_query(struct round *round, struct leaderless_replica *replica)
@@ -152,7 +152,7 @@ enum query_phase_outcome round_run_query(struct round *round, struct leaderless_
         begin_query(round, replica);
     }
     const struct holders holders = round_asked_holders(round);
-    const bool covers = is_covered(round, replica);
+    const bool covers = round_is_covered(round, replica);
     const enum query_phase_outcome outcome =
         query_phase_decide(&round->past, &holders, covers, now_ms);
     if (outcome == QUERY_PHASE_DONE) {

@@ -138,7 +138,7 @@ static bool ask_next(struct round *round,
 
 /* Adds to the client's causal token the write that was read (for a CRDT value, all writes in it),
  * and the dependencies of that write. */
-static void add_dependencies(struct round *round, const struct leaderless_record *record)
+void round_add_dependencies(struct round *round, const struct leaderless_record *record)
 {
     const group_id group = round->request->group;
     const struct dot dot = record->version.dot;
@@ -189,7 +189,7 @@ static void finish_read(struct round *round,
                 hlc_to_ms(expired_values_emptied_at(record)));
     round_reply(round, record, now_ms, &reply);
     if (version_exists(&record->version)) {
-        add_dependencies(round, record);
+        round_add_dependencies(round, record);
     }
     round->request->version = version_of(record, hlc_from_ms(now_ms));
     if (round->request->seen != NULL) {

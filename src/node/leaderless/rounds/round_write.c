@@ -58,6 +58,12 @@ static hlc_time expiry_of(struct leaderless_shards *shards, const struct request
     return hlc_from_ms(at_ms > 0 ? (uint64_t)at_ms : 1);
 }
 
+/* The level whose confirmations the write asks for. */
+static enum leaderless_level awaited_level(const struct round *round)
+{
+    return round->copy.spreads ? LEADERLESS_ALL : round->level;
+}
+
 enum written { WRITTEN, NOT_YET, REFUSED };
 
 /* Logs the write with a timestamp above everything that the client has seen and the key has had.
@@ -66,7 +72,7 @@ static enum written write_once(struct round *round, struct leaderless_replica *r
 {
     struct leaderless_shards *shards = round->shards;
     const hlc_time times[] = {token_newest(&round->token), round->after, replica->since,
-                              round_copy_time(round)};
+                              round_copy_time(round, replica)};
     hlc_time after = 0;
     for (size_t i = 0; i < sizeof times / sizeof times[0]; i++) {
         after = times[i] > after ? times[i] : after;
@@ -97,7 +103,7 @@ static enum written write_once(struct round *round, struct leaderless_replica *r
     round->record = payload_ref(payload);
     leaderless_log_own_write(replica, payload, time, &answer_to);
     write_round_stamped(&round->write, (struct dot){time, shards->ctx->self});
-    if (round->level >= LEADERLESS_QUORUM) {
+    if (awaited_level(round) >= LEADERLESS_QUORUM) {
         replica->awaited = time;
         round_await_receipts(round);
     }
@@ -158,10 +164,12 @@ static bool begin_write(struct round *round,
 }
 
 /* Sends a CONFIRM request. A joining replica gets no stream of writes, so its request carries the
- * record, which was last sent at `sent_ms`. */
+ * record, which was last sent at `sent_ms`. So does that of a write that spreads, which cannot wait
+ * for a stream that is behind. */
 static void ask_to_confirm(struct round *round, const struct holder *holder, uint64_t sent_ms)
 {
-    if (!holder->is_now) {
+    const bool sends_record = !holder->is_now || (round->copy.spreads && holder->is_live);
+    if (sends_record) {
         if (!resend_admit(round->shards->links, holder->node, sent_ms, round->record->size)) {
             return;
         }
@@ -176,7 +184,7 @@ static void ask_to_confirm(struct round *round, const struct holder *holder, uin
         .request = round->number,
         .dot = round->write.dot,
         .key = round->key,
-        .record = holder->is_now ? bytes_of(NULL, 0) : payload_bytes(round->record),
+        .record = sends_record ? payload_bytes(round->record) : bytes_of(NULL, 0),
     };
     (void)leaderless_send(round->shards, holder->node, round->request->group, &message, 0);
 }
@@ -193,7 +201,7 @@ static bool spares_joiner(const struct round *round, const struct holders *holde
     for (size_t i = 0; i < holders->count; i++) {
         others |= (uint32_t)(holders->members[i].is_now && holders->members[i].is_live) << i;
     }
-    return holders_suffice(holders, round->level, others) &&
+    return holders_suffice(holders, awaited_level(round), others) &&
            leaderless_clock_peek_ms(round->shards) <
                hlc_to_ms(round->write.dot.hlc) + JOINER_SPARED_MS;
 }
@@ -214,7 +222,7 @@ static void call_on_peers(struct round *round,
             ask_to_confirm(round, holder, sent_ms);
         }
     }
-    leaderless_replica_send_now(replica, expects_receipts ? round->level : LEADERLESS_ALL);
+    leaderless_replica_send_now(replica, expects_receipts ? awaited_level(round) : LEADERLESS_ALL);
     round->is_streamed = true;
 }
 
@@ -251,7 +259,9 @@ bool round_advance_write(struct round *round)
     if (replica == NULL || (!round->is_begun && !begin_write(round, replica, &holders, &is_over))) {
         return is_over;
     }
-    switch (write_round_decide(&round->write, &holders, shards->ctx->now_ms)) {
+    const enum write_outcome outcome =
+        write_round_decide(&round->write, &holders, shards->ctx->now_ms);
+    switch (outcome == WRITE_DONE && round_is_spreading(round, &holders) ? WRITE_WAITS : outcome) {
     case WRITE_DONE:
         if (round->level == LEADERLESS_QUORUM) {
             leaderless_note_quorum(shards, &holders, &round->write);

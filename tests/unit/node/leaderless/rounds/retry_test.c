@@ -1,4 +1,5 @@
 /* Requests with a retry policy, through a node without a replica, while replicas fail. */
+#include "core/leaderless/rounds/write_round.h"
 #include "harness/loose_world.h"
 #include "harness/node_inside.h"
 #include "harness/plant_env.h"
@@ -9,6 +10,8 @@ static const struct retry_policy SAME_LEVEL = {0};
 static const struct retry_policy DOWN_TO_QUORUM = {.weakest = LEVEL_QUORUM};
 static const struct retry_policy DOWN_TO_ONE = {.weakest = LEVEL_ONE};
 static const struct retry_policy ONLY_EXISTING = {.deletes_only_existing = true};
+static const struct retry_policy READS_KEY = {
+    .reports_lag = true, .reads_key = true, .spreads = true};
 
 #define VALUE    "the value under test"
 #define DELAY_MS 2000
@@ -43,7 +46,9 @@ static void begin(enum op op, enum level level, const struct retry_policy *polic
     const struct bytes args[] = {bytes_of_text("k"), bytes_of_text(VALUE)};
     const struct request request = {
         .op = op,
-        .flags = op == OP_SET && policy == &ONLY_EXISTING ? REQUEST_SAY_REPLACED : 0,
+        .flags = op == OP_SET && (policy == &ONLY_EXISTING || policy == &READS_KEY)
+                     ? REQUEST_SAY_REPLACED
+                     : 0,
         .level = level,
         .keyspace = loose,
         .args = args,
@@ -280,6 +285,86 @@ TEST(a_write_takes_one_forward)
     forwards_sent = 0;
     begin(OP_SET, LEVEL_CAUSAL, &SAME_LEVEL);
     EXPECT(ends_with("OK") && forwards_sent == 1 && converges_to(VALUE));
+    close_cluster();
+}
+
+TEST(a_write_that_spreads_is_on_all_replicas_after_one_forward)
+{
+    open_cluster();
+    forwards_sent = 0;
+    begin(OP_SET, LEVEL_CAUSAL, &READS_KEY);
+    EXPECT(counts_within(1, WRITE_ROUND_RETRY_MS) && forwards_sent == 1);
+    loose_cut_off(replicas[0], true);
+    EXPECT(loose_holds(replicas[1], LEVEL_ONE, "k", VALUE));
+    EXPECT(loose_holds(replicas[2], LEVEL_ONE, "k", VALUE));
+    close_cluster();
+}
+
+TEST(a_write_that_spreads_waits_only_briefly_for_a_silent_replica)
+{
+    open_cluster();
+    world.places[replicas[1]].disk_holds = true;
+    begin(OP_SET, LEVEL_CAUSAL, &READS_KEY);
+    EXPECT(counts_within(1, WRITE_COPY_SPREAD_MS + 50) && writes_sent == 1);
+    EXPECT(await_reply() >= WRITE_COPY_SPREAD_MS);
+    close_cluster();
+}
+
+/* Runs a write of another client at the replica, and returns its dot. */
+static struct dot set_with_token(node_id at, const char *key, struct token *its)
+{
+    struct answer other = {.request.token = its};
+    const struct bytes args[] = {bytes_of_text(key), bytes_of_text("theirs")};
+    const struct request request = {
+        .op = OP_SET, .level = LEVEL_CAUSAL, .keyspace = loose, .args = args, .arg_count = 2};
+    answer_ask(&world, at, &other, request, 1000);
+    answer_wait(&world, &other);
+    REQUIRE(answer_starts(&other, "OK"));
+    const struct dot dot = other.request.version;
+    answer_deinit(&other);
+    return dot;
+}
+
+TEST(a_write_that_reads_its_key_depends_on_the_past_of_what_it_replaces)
+{
+    open_cluster();
+    loose_cut_off(replicas[2], true);
+    struct token theirs = {0};
+    const struct dot cause = set_with_token(replicas[2], "cause", &theirs);
+    (void)set_with_token(replicas[0], "k", &theirs);
+    REQUIRE(!token_has(&token, loose_shard(), cause));
+    begin(OP_SET, LEVEL_CAUSAL, &READS_KEY);
+    EXPECT(counts_within(1, RETRY_HEDGE_MS) && token_has(&token, loose_shard(), cause));
+    token = (struct token){0};
+    begin(OP_GET, LEVEL_CAUSAL, &SAME_LEVEL);
+    EXPECT(ends_with(VALUE) && token_has(&token, loose_shard(), cause));
+    close_cluster();
+}
+
+TEST(a_write_that_reads_its_key_is_not_logged_without_the_past_of_its_client)
+{
+    open_cluster();
+    delete_at(replicas[0]);
+    loose_cut_off(replicas[2], true);
+    (void)set_with_token(replicas[2], "k", &token);
+    begin(OP_SET, LEVEL_CAUSAL, &READS_KEY);
+    EXPECT(await_reply() <= 1001 && client.request.error != ERROR_NONE);
+    loose_cut_off(replicas[2], false);
+    EXPECT(converges_to("theirs"));
+    close_cluster();
+}
+
+TEST(a_write_that_reads_its_key_has_no_effect_if_it_arrives_after_its_failure)
+{
+    open_cluster();
+    delayed = replicas[0];
+    kill_replica(replicas[1]);
+    kill_replica(replicas[2]);
+    begin_write(LEVEL_CAUSAL, &READS_KEY);
+    node_peer_refused(loose_node(outside)->groups, replicas[0]);
+    EXPECT(ends_with("OUTCOMEUNKNOWN") && await_reply() > WRITE_COPY_READ_WINDOW_MS);
+    world_run_for(&world, 2 * (uint64_t)DELAY_MS);
+    EXPECT(loose_holds(replicas[0], LEVEL_ONE, "k", "old"));
     close_cluster();
 }
 
