@@ -6,6 +6,9 @@ Every answer that a case gets is held against docs/reference/openapi/replicas.js
 every answer of that file must have been seen.
 """
 import concurrent.futures
+import contextlib
+import http.client
+import json
 import os
 import re
 import signal
@@ -179,6 +182,44 @@ def one_writer():
           f"unexpected: {[body for status, body in replies if status not in (200, 409)]}")
     for key in range(4):
         equal(answers[manager.read(f"race{key}")], 200, "the value is the winner's")
+
+
+def read_at_once(keys):
+    """The answers to requests that the manager finds in one turn, as it is paused meanwhile."""
+    with contextlib.ExitStack() as stack:
+        def get(connection, path):
+            connection.request("GET", path, headers={"Authorization": f"Bearer {TOKEN}"})
+
+        connections = [stack.enter_context(contextlib.closing(
+            http.client.HTTPConnection("127.0.0.1", manager.port, timeout=READY_LIMIT_S)))
+            for _ in keys]
+        for connection in connections:
+            get(connection, "/read/none")
+            connection.getresponse().read()
+        os.kill(manager.process.pid, signal.SIGSTOP)
+        try:
+            for connection, key in zip(connections, keys):
+                get(connection, f"/read/{key}")
+        finally:
+            os.kill(manager.process.pid, signal.SIGCONT)
+        return [json.load(connection.getresponse()) for connection in connections]
+
+
+@case("of many who read at once, each gets its own key from that key's first replica")
+def many_readers():
+    manager.write_all("many", 50)
+    keys = [f"many{i}" for i in range(100)]
+    for strategy, factor in (("consistent", 2), ("full", 3)):
+        manager.use(strategy, factor)
+        answers = read_at_once(keys)
+        equal([answer.get("value", answer.get("error")) for answer in answers],
+              list(range(50)) + ["Key not found"] * 50)
+
+        def are_read_from_first():
+            firsts = [0 if strategy == "full" else manager.holders(key)[0] for key in keys[:50]]
+            return ([answer["message"] for answer in read_at_once(keys[:50])] ==
+                    [f"Read from replica {node}" for node in firsts])
+        wait_until(are_read_from_first, READY_LIMIT_S, "the first replicas answer")
 
 
 @case("strategies change at run time, both ways, and keys stay readable meanwhile")

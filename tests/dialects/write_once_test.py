@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-# takes: 25 s
+# takes: 35 s
 """An acknowledged PUT does not take effect again when a paused replica resumes."""
 import concurrent.futures
 import contextlib
@@ -8,9 +8,9 @@ import signal
 
 import redis
 from replicas_manager import NODE_PORTS_AWAY, Manager
-from view_cluster import SETTLE_S, Client, Partitioned, Sharded
+from view_cluster import SETTLE_S, Client, Partitioned, Sharded, host_of
 
-from harness import case, equal, expect, main, wait_until
+from harness import QUORATE, case, equal, expect, main, run, wait_until
 from helpers import released
 
 NODES = (1, 2, 3, 4)
@@ -85,6 +85,50 @@ def mixed_releases():
         check_pauses(cluster)
 
 
+def check_statuses(cluster, name):
+    """Each write is at another node than the one before, and is then read without a payload."""
+    client = Client(cluster)
+    for number, node in enumerate(NODES):
+        key = f"{name}{number}"
+        other = NODES[number - 1]
+        for at, method, value, status in ((node, "PUT", "a", 201), (other, "PUT", "b", 200),
+                                          (node, "DELETE", None, 200), (other, "DELETE", None, 404),
+                                          (other, "PUT", "c", 201)):
+            equal(client.ask(at, method, key, value=value)[0], status, f"{method} {key} at {at}")
+        for at in NODES:
+            wait_until(lambda: cluster.key(at, "GET", key, None)[1]["value"] == "c", SETTLE_S, key)
+
+
+@case("partitioned: writes tell new keys from old ones at each step of an upgrade")
+def partitioned_upgrade():
+    with Partitioned(NODES, 2) as cluster:
+        cluster.form(released.program())
+        for nodes in ((1, 3), (2, 4)):
+            for node in nodes:
+                cluster.processes[node].stop()
+                cluster.start(node)
+                cluster.wait_until_stable(NODES)
+            check_statuses(cluster, f"after{nodes[0]}_")
+        finalize = [QUORATE, "upgrade", "finalize", "--http", f"{host_of(1)}:{cluster.port + 1}"]
+        wait_until(lambda: equal(run(finalize)[0], 0) or True, SETTLE_S, "it is finalized")
+        check_statuses(cluster, "finalized")
+
+
+@case("partitioned: a PUT that fails because its whole partition has just stalled stays undone")
+def partitioned_stall():
+    with Partitioned(NODES, 2) as cluster:
+        cluster.form()
+        client = Client(cluster)
+        groups = client.fill(1, KEYS)
+        marker, key, *_ = [key for key, group in groups.items() if group == cluster.own_group(3)]
+        with paused(cluster.processes[3].pid), paused(cluster.processes[4].pid):
+            equal(cluster.key(1, "PUT", key, client.past, value="late")[0], 503)
+        await_replication(cluster, marker, 3, 4)
+        await_replication(cluster, marker, 4, 3)
+        for node in NODES:
+            client.read_back(node, [key])
+
+
 @case("replicas: a write beside a paused node succeeds, and a later delete holds", long_only=True)
 def replicas():
     manager = Manager()
@@ -141,6 +185,10 @@ def stamps():
         error = error_of(first, line)
         expect(text in error, f"{line}: {error}")
     equal(manager.read("key"), 404)
+    with_level = "Q.WITH LEVEL all STAMP NONE WITHMETA SET other 1".split()
+    wait_until(lambda: first.execute_command(*with_level)[3] == b"all", SETTLE_S, "level all")
+    manager.fail(2)
+    expect(first.execute_command(*with_level)[3] in (b"quorum", b"one"), "the level reached")
     manager.end()
 
 

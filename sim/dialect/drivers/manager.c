@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/os/heap.h"
-#include "compat/replicas/front/manager/manager.h"
+#include "compat/replicas/front/manager/lookups.h"
 #include "front/http/session.h"
 #include "sim/dialect/hosts.h"
 #include "sim/dialect/sockets.h"
@@ -19,10 +19,17 @@
 #define SHORT_SLEEP_FACTOR 25
 #define FILES_MAX          (NODES_MAX + 2)
 #define REPLY_ITEMS_MAX    64
+#define GATHER_MS          20 /* Long enough for the few clients' reads to meet sometimes. */
 
 struct manager_file {
     char name[32]; /* Empty = unused. */
     struct buf text;
+};
+
+struct gathering {
+    struct replicas_batch batch;
+    bool is_over;
+    size_t users; /* The last one frees it. */
 };
 
 struct manager {
@@ -31,13 +38,15 @@ struct manager {
     struct env clock;
     size_t task_count;
     bool is_restarting;
-    uint32_t blocked; /* Hosts that fail to start. */
+    struct gathering *gathering; /* The batch that further reads may join, or NULL. */
+    uint32_t blocked;            /* Hosts that fail to start. */
     bool is_locked[REPLICAS_LOCKS];
     struct manager_file files[FILES_MAX];
 };
 
 struct resp_transport {
     struct testbed_socket *socket;
+    size_t taken; /* Bytes of the socket's input that earlier replies had. */
     struct resp_reply_item items[REPLY_ITEMS_MAX];
 };
 
@@ -160,40 +169,51 @@ static uint64_t plan_restart(void *context, size_t place)
     return testbed_now(context) + 100;
 }
 
-static bool ask(void *context,
-                struct replicas_connection *connection,
-                const struct bytes *words,
-                size_t count)
+static bool send_commands(void *context,
+                          struct replicas_connection *connection,
+                          struct bytes commands)
 {
     struct resp_transport *transport = connection->transport;
-    struct testbed_socket *socket = transport->socket;
-    buf_clear(&socket->in);
-    buf_append_format(&socket->out, "*%zu\r\n", count);
-    for (size_t i = 0; i < count; i++) {
-        buf_append_format(&socket->out, "$%zu\r\n%.*s\r\n", words[i].size, (int)words[i].size,
-                          (const char *)words[i].data);
+    buf_clear(&transport->socket->in);
+    transport->taken = 0;
+    buf_append(&transport->socket->out, commands);
+    struct buf text = {0};
+    struct resp_reply_item item;
+    for (size_t at = 0; at < commands.size && resp_reply_item(commands, &at, &item) == Q_OK;) {
+        buf_append_text(&text, item.type == RESP_TYPE_ARRAY ? ";" : " ");
+        buf_append(&text, item.type == RESP_TYPE_ARRAY ? bytes_of(NULL, 0) : item.bytes);
     }
+    testbed_trace(context, "manager to %u%.*s", transport->socket->place, (int)buf_size(&text),
+                  (const char *)buf_bytes(&text).data);
+    buf_deinit(&text);
+    return true;
+}
+
+static struct bytes unread_of(const struct resp_transport *transport)
+{
+    const struct bytes all = buf_bytes(&transport->socket->in);
+    return all.size > 0 ? bytes_of(all.data + transport->taken, all.size - transport->taken) : all;
+}
+
+static bool receive_reply(void *context, struct replicas_connection *connection)
+{
+    struct resp_transport *transport = connection->transport;
     const uint64_t until_ms = testbed_now(context) + REPLICAS_ASK_MS;
     struct resp_reply_scanner scanner = {0};
-    int err = Q_EAGAIN;
-    while (err == Q_EAGAIN && sockets_await(context, socket, until_ms)) {
-        err = resp_reply_scan(&scanner, buf_bytes(&socket->in));
+    int err =
+        unread_of(transport).size > 0 ? resp_reply_scan(&scanner, unread_of(transport)) : Q_EAGAIN;
+    while (err == Q_EAGAIN && sockets_await(context, transport->socket, until_ms)) {
+        err = resp_reply_scan(&scanner, unread_of(transport));
     }
     Q_CHECK(scanner.item_count <= REPLY_ITEMS_MAX);
-    size_t at = 0;
     for (size_t i = 0; i < scanner.item_count && err == Q_OK; i++) {
-        err = resp_reply_item(buf_bytes(&socket->in), &at, &transport->items[i]);
+        err = resp_reply_item(buf_bytes(&transport->socket->in), &transport->taken,
+                              &transport->items[i]);
     }
-    if (count > 4) {
-        /* The command follows the options. */
-        const struct bytes *command = words + (count > 5 ? 5 : 3);
-        const struct bytes reply =
-            err == Q_OK ? transport->items[0].bytes : bytes_of_text("no reply");
-        testbed_trace(context, "manager at %u: %.*s %.*s %.*s -> %.*s", socket->place,
-                      (int)words[2].size, words[2].data, (int)command[0].size, command[0].data,
-                      (int)command[1].size, command[1].data, (int)reply.size,
-                      reply.size > 0 ? (const char *)reply.data : "");
-    }
+    const struct bytes reply =
+        err == Q_OK ? transport->items[scanner.item_count > 1].bytes : bytes_of_text("no reply");
+    testbed_trace(context, "manager from %u: %.*s", transport->socket->place, (int)reply.size,
+                  reply.size > 0 ? (const char *)reply.data : "");
     connection->items = transport->items;
     connection->item_count = scanner.item_count;
     return err == Q_OK;
@@ -217,7 +237,12 @@ static void *connect_to(void *context, size_t place)
     const char number = '0' + REPLICAS_KEYSPACE_NUMBER;
     const struct bytes select[] = {bytes_of_text("SELECT"), bytes_of(&number, 1)};
     struct replicas_connection connection = {.transport = transport};
-    if (!ask(context, &connection, select, 2) || transport->items[0].type == RESP_TYPE_ERROR) {
+    struct buf command = {0};
+    replicas_print_command(&command, select, 2);
+    const bool is_answered = replicas_exchange(&((struct testbed *)context)->manager->replicas,
+                                               &connection, buf_bytes(&command));
+    buf_deinit(&command);
+    if (!is_answered || transport->items[0].type == RESP_TYPE_ERROR) {
         disconnect(context, transport);
         return NULL;
     }
@@ -242,6 +267,36 @@ static int send_http(void *context,
 
 /* ---- tasks in place of the server's threads ---- */
 
+/* Tries the read in a batch, as the server does. Returns whether it is answered. */
+static bool read_in_batch(struct testbed *bed,
+                          const struct replicas_request *request,
+                          struct replicas_answer *answer)
+{
+    struct manager *manager = bed->manager;
+    if (manager->gathering == NULL || manager->gathering->batch.count == REPLICAS_BATCH_MAX) {
+        manager->gathering = heap_alloc(sizeof *manager->gathering);
+    }
+    struct gathering *gathering = manager->gathering;
+    const size_t index = gathering->batch.count++;
+    gathering->batch.reads[index] =
+        (struct replicas_batched_read){.request = request, .answer = answer};
+    gathering->users++;
+    if (index == 0) {
+        testbed_sleep(bed, prng_below(&bed->prng, GATHER_MS));
+        manager->gathering = NULL;
+        replicas_read_batch(&manager->replicas, &gathering->batch);
+        gathering->is_over = true;
+    }
+    while (!gathering->is_over) {
+        testbed_sleep(bed, 5);
+    }
+    const bool is_done = gathering->batch.reads[index].is_done;
+    if (--gathering->users == 0) {
+        heap_free(gathering);
+    }
+    return is_done;
+}
+
 static void run_request(struct testbed *bed, void *argument)
 {
     struct manager_request *request = argument;
@@ -250,7 +305,9 @@ static void run_request(struct testbed *bed, void *argument)
         testbed_sleep(bed, SUPERVISE_EVERY_MS);
     }
     bed->manager->task_count++;
-    replicas_carry_out(&bed->manager->replicas, &request->request, &answer);
+    if (request->request.verb != REPLICAS_READ || !read_in_batch(bed, &request->request, &answer)) {
+        replicas_carry_out(&bed->manager->replicas, &request->request, &answer);
+    }
     if (request->http != NULL) {
         http_task_ended(request->http);
         replicas_answer(request->http, &request->request, &answer);
@@ -320,7 +377,8 @@ static bool start_process(struct testbed *bed, uint64_t until_ms)
                                           .reap = reap,
                                           .plan_restart = plan_restart,
                                           .connect = connect_to,
-                                          .ask = ask,
+                                          .send = send_commands,
+                                          .receive = receive_reply,
                                           .disconnect = disconnect,
                                           .http = send_http};
     replicas->shard_count = bed->layout;

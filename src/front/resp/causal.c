@@ -3,6 +3,7 @@
 #include "base/inline.h"
 #include "base/os/heap.h"
 #include "db/text/version_text.h"
+#include "front/request_level.h"
 #include "front/resp/handlers.h"
 #include "node/context/causal.h"
 
@@ -62,7 +63,11 @@ Q_NOINLINE void resp_causal_print_meta(const struct slot *slot, struct buf *out)
     }
     causal_print(session_cluster(resp->session), resp->token, text);
     resp_print_text(out, text);
-    resp_print_text(out, cluster_level_text(slot->level));
+    /* A write with STAMP may have fallen back to a weaker level. */
+    const struct request *served = &slot->node_request.request;
+    const bool is_retried = slot->node_request.retry != NULL && served->level != LEVEL_DEFAULT;
+    resp_print_text(out, cluster_level_text(is_retried ? request_level_named(NULL, served->level)
+                                                       : slot->level));
     resp_print_integer(out, version.hlc == 0 || now_ms < then_ms ? 0 : (int64_t)(now_ms - then_ms));
 }
 

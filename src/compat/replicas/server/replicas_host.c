@@ -205,14 +205,19 @@ static void *connect_to(void *context, size_t place)
     return connection;
 }
 
-static bool ask(void *context,
-                struct replicas_connection *connection,
-                const struct bytes *words,
-                size_t count)
+static bool send_commands(void *context,
+                          struct replicas_connection *connection,
+                          struct bytes commands)
+{
+    (void)context;
+    return resp_connection_send(connection->transport, commands, REPLICAS_ASK_MS) == Q_OK;
+}
+
+static bool receive_reply(void *context, struct replicas_connection *connection)
 {
     (void)context;
     struct resp_connection *transport = connection->transport;
-    const int err = resp_connection_ask(transport, words, count, REPLICAS_ASK_MS);
+    const int err = resp_connection_next(transport, REPLICAS_ASK_MS);
     connection->items = transport->items;
     connection->item_count = transport->item_count;
     return err == Q_OK;
@@ -272,7 +277,8 @@ bool replicas_host_init(struct replicas_host *host,
                                           .reap = reap,
                                           .plan_restart = plan_restart,
                                           .connect = connect_to,
-                                          .ask = ask,
+                                          .send = send_commands,
+                                          .receive = receive_reply,
                                           .disconnect = disconnect,
                                           .http = http};
     replicas_find_members(replicas, count);

@@ -43,6 +43,8 @@ struct replicas_server {
     uv_async_t look_now;
     uv_work_t replacement;
     bool is_replacing;
+    struct batch_task *gathered; /* The reads of this turn of the loop, or NULL. */
+    struct loop_work end_of_turn;
 };
 
 /* One request that a thread of the pool carries out. */
@@ -53,6 +55,14 @@ struct task {
     struct http_session *http; /* NULL: the client is gone. */
     struct replicas_request request;
     struct replicas_answer answer;
+};
+
+/* Reads that a thread of the pool tries together. */
+struct batch_task {
+    uv_work_t work;
+    struct replicas *replicas;
+    struct replicas_batch batch;
+    struct task *tasks[REPLICAS_BATCH_MAX];
 };
 
 /* ---- requests ---- */
@@ -77,6 +87,57 @@ static void task_done(uv_work_t *work, int status)
     heap_free(task);
 }
 
+static void queue_work(uv_loop_t *uv, uv_work_t *work, uv_work_cb run, uv_after_work_cb done)
+{
+    const int queued = uv_queue_work(uv, work, run, done);
+    Q_CHECK(queued == 0);
+}
+
+static void run_batch(uv_work_t *work)
+{
+    struct batch_task *reads = work->data;
+    replicas_read_batch(reads->replicas, &reads->batch);
+}
+
+static void batch_done(uv_work_t *work, int status)
+{
+    struct batch_task *reads = work->data;
+    for (size_t i = 0; i < reads->batch.count; i++) {
+        if (reads->batch.reads[i].is_done) {
+            task_done(&reads->tasks[i]->work, status);
+        } else {
+            queue_work(work->loop, &reads->tasks[i]->work, run_task, task_done);
+        }
+    }
+    heap_free(reads);
+}
+
+static void send_gathered(struct loop_work *work)
+{
+    struct replicas_server *server = LIST_ITEM(work, struct replicas_server, end_of_turn);
+    if (server->gathered != NULL) {
+        queue_work(loop_uv(server->loop), &server->gathered->work, run_batch, batch_done);
+        server->gathered = NULL;
+    }
+}
+
+static void gather_read(struct replicas_server *server, struct task *task)
+{
+    if (server->gathered == NULL) {
+        server->gathered = heap_alloc(sizeof *server->gathered);
+        server->gathered->work.data = server->gathered;
+        server->gathered->replicas = &server->replicas;
+        loop_mark(server->loop, LOOP_LAST, &server->end_of_turn);
+    }
+    struct replicas_batch *batch = &server->gathered->batch;
+    server->gathered->tasks[batch->count] = task;
+    batch->reads[batch->count++] =
+        (struct replicas_batched_read){.request = &task->request, .answer = &task->answer};
+    if (batch->count == REPLICAS_BATCH_MAX) {
+        send_gathered(&server->end_of_turn);
+    }
+}
+
 /* The client has disconnected. The task continues, so that a recovery is not left half done. */
 static void abandon(struct http_task *base)
 {
@@ -96,8 +157,11 @@ static void send_task(void *context,
     task->http = http;
     task->request = *request;
     http_await(http, &task->base);
-    const int queued = uv_queue_work(loop_uv(server->loop), &task->work, run_task, task_done);
-    Q_CHECK(queued == 0);
+    if (request->verb == REPLICAS_READ) {
+        gather_read(server, task);
+    } else {
+        queue_work(loop_uv(server->loop), &task->work, run_task, task_done);
+    }
 }
 
 static void *on_connection(void *context, struct connection *connection, const char *peer)
@@ -139,9 +203,7 @@ static void on_look(uv_timer_t *timer)
     if (!server->is_replacing && replicas_needs_repair(&server->replicas)) {
         server->is_replacing = true;
         server->replacement.data = server;
-        const int queued = uv_queue_work(loop_uv(server->loop), &server->replacement,
-                                         run_replacement, replacement_done);
-        Q_CHECK(queued == 0);
+        queue_work(loop_uv(server->loop), &server->replacement, run_replacement, replacement_done);
     }
 }
 
@@ -171,12 +233,14 @@ static void open_handles(struct replicas_server *server)
     (void)uv_timer_start(&server->look, on_look, LOOK_MS, LOOK_MS);
     (void)uv_async_init(uv, &server->look_now, on_look_now);
     server->look_now.data = server;
+    loop_work_init(&server->end_of_turn, send_gathered);
     server->replicas.wake_context = server;
     server->replicas.wake = wake;
 }
 
 static void close_handles(struct replicas_server *server)
 {
+    send_gathered(&server->end_of_turn);
     uv_close((uv_handle_t *)&server->signals[0], NULL);
     uv_close((uv_handle_t *)&server->signals[1], NULL);
     uv_close((uv_handle_t *)&server->look, NULL);

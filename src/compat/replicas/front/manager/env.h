@@ -7,7 +7,7 @@
 #include "base/os/buf.h"
 #include "wire/resp_reply.h"
 
-#define REPLICAS_KEY_LOCKS 64
+#define REPLICAS_KEY_LOCKS 1024
 
 enum replicas_lock {
     /* Protects struct replicas. Held for short steps, never during a request to a node. */
@@ -64,12 +64,10 @@ struct replicas_env {
 
     /* Connects and selects the keyspace, within REPLICAS_ASK_MS. Returns a transport, or NULL. */
     void *(*connect)(void *context, size_t place);
-    /* Sends a command and reads the reply. Returns false if none came within REPLICAS_ASK_MS; the
-     * connection is then unusable. */
-    bool (*ask)(void *context,
-                struct replicas_connection *connection,
-                const struct bytes *words,
-                size_t count);
+    /* These two send encoded commands, and read their replies one by one. They return false on a
+     * failure or after REPLICAS_ASK_MS; the connection is then unusable. */
+    bool (*send)(void *context, struct replicas_connection *connection, struct bytes commands);
+    bool (*receive)(void *context, struct replicas_connection *connection);
     void (*disconnect)(void *context, void *transport);
     /* Returns the status and appends the body, or returns 0 if there is no answer. */
     int (*http)(void *context,

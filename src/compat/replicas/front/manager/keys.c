@@ -11,13 +11,15 @@
  * each live replica's own value is read, to learn which of them still are. Quorums would not do,
  * because one replica must serve while all others are dead.
  *
+ * A write is "prepared" if its first lookup has shown that no other write of the key is in doubt.
+ * The stamp then needs no quorum, and comes with that lookup. And if all replicas confirm the
+ * write, none can have a newer one, so only one is read.
+ *
  * A write goes to the longest-running node first. It has missed the fewest writes, and need not
  * wait for its clock to pass the timestamps that its previous process reserved.
  */
 #include "base/hash.h"
-#include "base/os/heap.h"
-#include "compat/replicas/front/manager/manager.h"
-#include "db/text/version_text.h"
+#include "compat/replicas/front/manager/lookups.h"
 
 #include <stdio.h>
 
@@ -30,13 +32,6 @@ enum reach { REACH_ALL, REACH_QUORUM, REACH_ONE };
 
 static const char *const LEVELS[] = {"all", "quorum", "one"};
 
-/* The indexes of the nodes that hold a key, in the key's preference order. */
-struct holding {
-    uint32_t nodes[NODES_MAX];
-    size_t count;
-    struct replicas_bucket bucket;
-};
-
 struct command {
     const char *name;
     struct bytes key;
@@ -48,154 +43,14 @@ struct command {
 struct write_state {
     char stamp[VERSION_TEXT_SIZE];
     bool is_in_doubt; /* Some node may have logged the write. */
+    /* The first attempt has `stamp` and `holding` from the node `prepared_at`. */
+    bool is_prepared;
+    size_t prepared_at;
+    struct holding holding;
+    uint32_t confirmed; /* Bit set of the nodes that are known to have the write. */
 };
-
-enum found {
-    FOUND_NOBODY, /* No replica has answered. */
-    FOUND_STALE,  /* A replica is alive, but none that is up to date has answered. */
-    FOUND_NOTHING,
-    FOUND_DONE,
-    FOUND_UNCONFIRMED, /* The write may still take effect. */
-    FOUND_SPLIT_BRAIN, /* The write was refused. */
-    FOUND_OTHER_TYPE   /* A set or a hash, written through another interface. */
-};
-
-/* ---- requests to a node ---- */
-
-static bool is_error(const struct replicas_connection *connection, const char *prefix)
-{
-    return connection->items[0].type == RESP_TYPE_ERROR &&
-           bytes_starts_with(connection->items[0].bytes, prefix);
-}
-
-void replicas_disconnect(struct replicas *replicas, struct replicas_connection *connection)
-{
-    if (connection != NULL) {
-        replicas->env.disconnect(replicas->env.context, connection->transport);
-        heap_free(connection);
-    }
-}
-
-static struct replicas_connection *take_kept(struct replicas *replicas, struct replicas_node *node)
-{
-    replicas_lock(replicas, REPLICAS_LOCK_STATE);
-    struct replicas_connection *kept = node->kept_count > 0 ? node->kept[--node->kept_count] : NULL;
-    replicas_unlock(replicas, REPLICAS_LOCK_STATE);
-    return kept;
-}
-
-static void keep_connection(struct replicas *replicas,
-                            size_t place,
-                            struct replicas_connection *connection)
-{
-    struct replicas_node *node = &replicas->nodes[place];
-    replicas_lock(replicas, REPLICAS_LOCK_STATE);
-    if (node->kept_count < REPLICAS_CONNECTIONS_MAX && !node->is_failed && !replicas->is_stopping) {
-        node->kept[node->kept_count++] = connection;
-        connection = NULL;
-    }
-    replicas_unlock(replicas, REPLICAS_LOCK_STATE);
-    replicas_disconnect(replicas, connection);
-}
-
-/* Sends a command that has no side effects, since it may be sent twice. Returns the connection,
- * which holds the reply and must be passed to keep_connection, or NULL if there is no answer. */
-static struct replicas_connection *ask(struct replicas *replicas,
-                                       size_t place,
-                                       const struct bytes *words,
-                                       size_t count)
-{
-    struct replicas_node *node = &replicas->nodes[place];
-    struct replicas_connection *kept = take_kept(replicas, node);
-    if (kept != NULL && replicas->env.ask(replicas->env.context, kept, words, count)) {
-        node->is_silent = false;
-        return kept;
-    }
-    /* The pooled connection may have led to a process that has ended. */
-    replicas_disconnect(replicas, kept);
-    void *transport = replicas->env.connect(replicas->env.context, place);
-    struct replicas_connection *fresh = NULL;
-    if (transport != NULL) {
-        fresh = heap_alloc(sizeof *fresh);
-        fresh->transport = transport;
-    }
-    if (fresh != NULL && !replicas->env.ask(replicas->env.context, fresh, words, count)) {
-        replicas_disconnect(replicas, fresh);
-        fresh = NULL;
-    }
-    node->is_silent = fresh == NULL;
-    return fresh;
-}
-
-/* ---- finding a key's replicas ---- */
-
-/* Reads the end of a Q.EXPLAIN reply: the shard, "leader", its number, "replicas", and an array of
- * member numbers. Returns false if one of those is unknown here. */
-static bool read_holding(const struct replicas *replicas,
-                         struct bytes key,
-                         const struct replicas_connection *connection,
-                         struct holding *out)
-{
-    size_t at = connection->item_count;
-    while (at > 0 && connection->items[at - 1].type == RESP_TYPE_INTEGER) {
-        at--;
-    }
-    const size_t said = connection->item_count - at;
-    out->bucket = up_to_date_bucket(at >= 5 ? connection->items[at - 5].number : 0, key);
-    out->count = 0;
-    for (; at < connection->item_count; at++) {
-        for (uint32_t i = 0; i < replicas->count && out->count < NODES_MAX; i++) {
-            if (connection->items[at].number == (int64_t)replicas->nodes[i].member) {
-                out->nodes[out->count++] = i;
-            }
-        }
-    }
-    return out->count == said;
-}
-
-/* Returns false if no node could name the key's replicas. */
-static bool find_holding(struct replicas *replicas, struct bytes key, struct holding *out)
-{
-    const struct bytes words[] = {bytes_of_text("Q.EXPLAIN"), bytes_of_text("GET"), key};
-    uint32_t places[NODES_MAX];
-    for (uint32_t i = 0; i < replicas->count; i++) {
-        places[i] = i;
-    }
-    const size_t live = replicas_order_live(replicas, places, replicas->count);
-    out->count = 0;
-    for (size_t i = 0; i < live && out->count == 0; i++) {
-        struct replicas_connection *connection = ask(replicas, places[i], words, 3);
-        if (connection != NULL) {
-            if (!read_holding(replicas, key, connection, out)) {
-                struct replicas_view view;
-                replicas_view_init(&view, replicas); /* Learns the numbers of new members. */
-                replicas_view_deinit(&view);
-                (void)read_holding(replicas, key, connection, out);
-            }
-            keep_connection(replicas, places[i], connection);
-        }
-    }
-    if (out->count == replicas->count) {
-        for (uint32_t i = 0; i < out->count; i++) {
-            out->nodes[i] = i; /* With a replica on every node, use index order. */
-        }
-    }
-    return out->count > 0;
-}
 
 /* ---- commands ---- */
-
-static enum found classify_reply(const struct replicas_connection *connection)
-{
-    const struct resp_reply_item *reply = &connection->items[0];
-    if (is_error(connection, "CLUSTERDOWN split brain:")) {
-        return FOUND_SPLIT_BRAIN;
-    }
-    if (reply->type == RESP_TYPE_ERROR) {
-        return is_error(connection, "WRONGTYPE") ? FOUND_OTHER_TYPE : FOUND_NOBODY;
-    }
-    return reply->type == RESP_TYPE_NIL ? FOUND_NOTHING : FOUND_DONE;
-}
 
 /* Reads the node's own replica. `out_value` is empty unless the result is FOUND_DONE. */
 static enum found read_at(struct replicas *replicas,
@@ -203,24 +58,9 @@ static enum found read_at(struct replicas *replicas,
                           struct bytes key,
                           struct buf *out_value)
 {
-    const struct bytes words[] = {bytes_of_text("Q.WITH"),
-                                  bytes_of_text("LEVEL"),
-                                  bytes_of_text(LEVELS[REACH_ONE]),
-                                  bytes_of_text("STAMP"),
-                                  bytes_of_text("HERE"),
-                                  bytes_of_text("GET"),
-                                  key};
-    struct replicas_connection *connection = ask(replicas, place, words, 7);
-    buf_clear(out_value);
-    if (connection == NULL) {
-        return FOUND_NOBODY;
-    }
-    const enum found found = classify_reply(connection);
-    if (found == FOUND_DONE) {
-        buf_append(out_value, connection->items[0].bytes);
-    }
-    keep_connection(replicas, place, connection);
-    return found;
+    struct lookup lookup = {.key = key, .value = out_value, .wants = WANTS_VALUE};
+    lookups_ask(replicas, place, &lookup, 1);
+    return lookup.found;
 }
 
 /* Reads the key at the live replicas that are not in the bit set `agreeing`, and shrinks its
@@ -257,48 +97,115 @@ static bool confirm(struct replicas *replicas,
     return up_to_date_shrink(replicas, holding->bucket, agreeing);
 }
 
-/* Asks the node for a stamp, and then sends it the write. FOUND_NOBODY means that another node may
- * be tried. */
+/* What a read finds after the write. */
+static enum found result_of(const struct command *command)
+{
+    return command->value.size > 0 ? FOUND_DONE : FOUND_NOTHING;
+}
+
+/* The reply has five elements, and the fourth is the level that the write has reached. */
+static void print_write(struct buf *out,
+                        const struct command *command,
+                        enum reach reach,
+                        const char *stamp)
+{
+    const struct bytes words[] = {
+        bytes_of_text("Q.WITH"),      bytes_of_text("LEVEL"), bytes_of_text(LEVELS[reach]),
+        bytes_of_text("STAMP"),       bytes_of_text(stamp),   bytes_of_text("WITHMETA"),
+        bytes_of_text(command->name), command->key,           command->value};
+    replicas_print_command(out, words, command->value.size > 0 ? 9 : 8);
+}
+
+static bool has_reached_all(const struct replicas_connection *connection)
+{
+    return connection->item_count == 6 &&
+           bytes_equal(connection->items[4].bytes, bytes_of_text(LEVELS[REACH_ALL]));
+}
+
+/* Asks the node for a stamp, and keeps that unless the write may be logged with an earlier one. */
+static enum found ask_for_stamp(struct replicas *replicas,
+                                size_t place,
+                                struct command command,
+                                enum reach reach,
+                                struct write_state *state)
+{
+    struct buf query = {0};
+    command.value.size = command.value.size > 0; /* The query needs a value, but not all of it. */
+    print_write(&query, &command, reach, "NEW");
+    struct replicas_connection *connection = replicas_ask(replicas, place, buf_bytes(&query));
+    buf_deinit(&query);
+    const enum found found =
+        connection != NULL ? replicas_classify_reply(connection) : FOUND_NOBODY;
+    if (found == FOUND_DONE && connection->item_count > 1 && !state->is_in_doubt) {
+        const struct bytes stamp = connection->items[1].bytes;
+        (void)snprintf(state->stamp, sizeof state->stamp, "%.*s", (int)stamp.size,
+                       (const char *)stamp.data);
+    }
+    replicas_keep_connection(replicas, place, connection);
+    return found;
+}
+
+/* Sends the write, and classifies its reply. If `checks`, a lookup follows in the same pipeline,
+ * and `state->confirmed` gets the replicas that need not be read.
+ *
+ * The replicas are asked for after the write, because one that left before it has not confirmed it.
+ * One that has joined since was filled by those that have. */
+static enum found send_write(struct replicas *replicas,
+                             size_t place,
+                             const struct command *command,
+                             enum reach reach,
+                             bool checks,
+                             struct write_state *state)
+{
+    struct replicas_connection *connection = replicas_take_connection(replicas, place);
+    if (connection == NULL) {
+        return FOUND_NOBODY;
+    }
+    struct buf commands = {0};
+    struct buf value = {0};
+    struct lookup after = {
+        .key = command->key, .value = &value, .wants = WANTS_HOLDING | WANTS_VALUE};
+    print_write(&commands, command, reach, state->stamp);
+    if (checks) {
+        const struct bytes barrier = bytes_of_text("Q.TOKEN"); /* It waits for the write. */
+        replicas_print_command(&commands, &barrier, 1);
+        lookup_print(&commands, &after);
+    }
+    bool is_usable = replicas_exchange(replicas, connection, buf_bytes(&commands));
+    const enum found found = is_usable ? replicas_classify_reply(connection) : FOUND_NOBODY;
+    state->is_in_doubt |= !is_usable || replicas_is_error(connection, "OUTCOMEUNKNOWN");
+    if (is_usable && checks) {
+        const bool is_everywhere = has_reached_all(connection);
+        is_usable = replicas->env.receive(replicas->env.context, connection) &&
+                    lookup_receive(replicas, connection, &after, false);
+        const bool agrees =
+            after.found == result_of(command) && bytes_equal(buf_bytes(&value), command->value);
+        state->confirmed = is_everywhere && agrees ? holding_places(&after.holding) : 0;
+    }
+    if (is_usable) {
+        replicas_keep_connection(replicas, place, connection);
+    } else {
+        replicas_disconnect(replicas, connection);
+    }
+    buf_deinit(&commands);
+    buf_deinit(&value);
+    return found;
+}
+
+/* Sends the write to the node, which is first asked for a stamp unless it has prepared the write.
+ * FOUND_NOBODY means that another node may be tried. */
 static enum found write_at(struct replicas *replicas,
                            size_t place,
                            const struct command *command,
                            enum reach reach,
                            struct write_state *state)
 {
-    struct bytes words[] = {bytes_of_text("Q.WITH"),
-                            bytes_of_text("LEVEL"),
-                            bytes_of_text(LEVELS[reach]),
-                            bytes_of_text("STAMP"),
-                            bytes_of_text("NEW"),
-                            bytes_of_text(command->name),
-                            command->key,
-                            bytes_of_text("")};
-    const size_t count = command->value.size > 0 ? 8 : 7;
-    struct replicas_connection *connection = ask(replicas, place, words, count);
-    if (connection == NULL) {
-        return FOUND_NOBODY;
-    }
-    enum found found = classify_reply(connection);
-    if (found != FOUND_DONE) {
-        keep_connection(replicas, place, connection);
-        return found;
-    }
-    if (!state->is_in_doubt) {
-        const struct bytes stamp = connection->items[0].bytes;
-        (void)snprintf(state->stamp, sizeof state->stamp, "%.*s", (int)stamp.size,
-                       (const char *)stamp.data);
-    }
-    words[4] = bytes_of_text(state->stamp);
-    words[7] = command->value;
-    if (!replicas->env.ask(replicas->env.context, connection, words, count)) {
-        replicas_disconnect(replicas, connection);
-        state->is_in_doubt = true;
-        return FOUND_NOBODY;
-    }
-    state->is_in_doubt |= is_error(connection, "OUTCOMEUNKNOWN");
-    found = classify_reply(connection);
-    keep_connection(replicas, place, connection);
-    return found;
+    const bool is_prepared = state->is_prepared && state->prepared_at == place;
+    const enum found found =
+        is_prepared ? FOUND_DONE : ask_for_stamp(replicas, place, *command, reach, state);
+    return found == FOUND_DONE ? send_write(replicas, place, command, reach,
+                                            is_prepared && reach == REACH_ALL, state)
+                               : found;
 }
 
 /* Tries the live, up-to-date replicas in turn until one gives a result. */
@@ -313,15 +220,16 @@ static enum found write_to(struct replicas *replicas,
     const enum reach reach = live.count == holding->count ? REACH_ALL : weaker;
     const uint32_t up_to_date = up_to_date_members(replicas, holding->bucket);
     enum found found = FOUND_NOBODY;
+    state->confirmed = 0;
     up_to_date_begin_write(replicas, holding->bucket);
     for (size_t i = 0; i < live.count && found == FOUND_NOBODY; i++) {
         if ((up_to_date >> live.nodes[i] & 1) != 0) {
             found = write_at(replicas, live.nodes[i], command, reach, state);
+            state->is_prepared = false;
         }
     }
-    const enum found wanted = command->value.size > 0 ? FOUND_DONE : FOUND_NOTHING;
-    if (found == FOUND_DONE &&
-        !confirm(replicas, holding, command->key, wanted, command->value, 0)) {
+    if (found == FOUND_DONE && !confirm(replicas, holding, command->key, result_of(command),
+                                        command->value, state->confirmed)) {
         state->is_in_doubt = true;
         found = FOUND_NOBODY;
     }
@@ -360,10 +268,7 @@ static enum found explain_failure(struct replicas *replicas,
                                   bool *out_is_hopeless)
 {
     const uint32_t all = (1U << replicas->count) - 1;
-    uint32_t holders = holding->count == 0 ? all : 0;
-    for (size_t i = 0; i < holding->count; i++) {
-        holders |= 1U << holding->nodes[i];
-    }
+    const uint32_t holders = holding->count == 0 ? all : holding_places(holding);
     uint32_t failed = 0;
     uint32_t live = 0;
     for (size_t i = 0; i < replicas->count; i++) {
@@ -382,20 +287,21 @@ static enum found explain_failure(struct replicas *replicas,
     return FOUND_STALE;
 }
 
-/* Runs the command with retries. */
+/* Runs the command with retries. `write` is zeroed or prepared. */
 static enum found run_command(struct replicas *replicas,
                               const struct command *command,
+                              struct write_state write,
                               struct replicas_answer *answer)
 {
     const uint64_t until_ms = replicas_now_ms(replicas) + REPLICAS_PATIENCE_MS;
-    struct write_state write = {0};
     for (;;) {
-        struct holding holding;
+        struct holding holding = write.holding;
         enum found found = FOUND_NOBODY;
-        if (find_holding(replicas, command->key, &holding)) {
+        if (write.is_prepared || lookup_holding(replicas, command->key, &holding)) {
             found = command->writes ? write_to(replicas, command, &holding, &write)
                                     : read_from(replicas, command->key, &holding, answer);
         }
+        write.is_prepared = false;
         bool is_over = true;
         if (found == FOUND_NOBODY) {
             found = explain_failure(replicas, command, &holding, &is_over);
@@ -436,7 +342,39 @@ static enum replicas_outcome outcome_of(enum found found, struct replicas_answer
 static enum found look_up(struct replicas *replicas, struct bytes key, struct replicas_answer *out)
 {
     const struct command get = {.name = "GET", .key = key};
-    return run_command(replicas, &get, out);
+    return run_command(replicas, &get, (struct write_state){0}, out);
+}
+
+/* Like look_up, and prepares a write if it can. The caller holds the key's lock. */
+static enum found prepare_write(struct replicas *replicas,
+                                struct bytes key,
+                                struct write_state *out_state,
+                                struct replicas_answer *answer)
+{
+    const uint64_t since = up_to_date_now(replicas);
+    struct lookup lookup = {
+        .key = key, .value = &answer->value, .wants = WANTS_VALUE | WANTS_STAMP};
+    uint32_t places[NODES_MAX];
+    size_t live = 0;
+    if (replicas_is_full(replicas)) {
+        lookup.wants |= WANTS_HOLDING;
+        live = replicas_order_all(replicas, places);
+    } else if (lookup_holding(replicas, key, &lookup.holding)) {
+        memcpy(places, lookup.holding.nodes, sizeof places);
+        live = replicas_order_live(replicas, places, lookup.holding.count);
+    }
+    if (live > 0 && !replicas->nodes[places[0]].is_silent) {
+        lookups_ask(replicas, places[0], &lookup, 1);
+    }
+    if (live == 0 || !lookup_is_final(replicas, &lookup, places[0], since)) {
+        *out_state = (struct write_state){0};
+        return look_up(replicas, key, answer);
+    }
+    *out_state = (struct write_state){.is_prepared = lookup.stamp[0] != '\0',
+                                      .prepared_at = places[0],
+                                      .holding = lookup.holding};
+    memcpy(out_state->stamp, lookup.stamp, sizeof lookup.stamp);
+    return lookup.found;
 }
 
 static size_t lock_key(struct replicas *replicas, struct bytes key)
@@ -455,14 +393,16 @@ void replicas_write(struct replicas *replicas,
                                 .value = buf_bytes(&request->value),
                                 .writes = true};
     const size_t lock = lock_key(replicas, set.key);
-    enum found found = look_up(replicas, set.key, answer);
+    struct write_state state;
+    enum found found = prepare_write(replicas, set.key, &state, answer);
     const bool exists = found == FOUND_DONE || found == FOUND_OTHER_TYPE;
     if (request->verb == REPLICAS_UPDATE) {
-        answer->outcome = outcome_of(exists ? run_command(replicas, &set, answer) : found, answer);
+        answer->outcome =
+            outcome_of(exists ? run_command(replicas, &set, state, answer) : found, answer);
     } else if (exists) {
         answer->outcome = REPLICAS_EXISTS;
     } else {
-        found = found == FOUND_NOTHING ? run_command(replicas, &set, answer) : found;
+        found = found == FOUND_NOTHING ? run_command(replicas, &set, state, answer) : found;
         answer->outcome = outcome_of(found, answer);
     }
     replicas_unlock(replicas, lock);
@@ -482,9 +422,10 @@ void replicas_delete(struct replicas *replicas,
 {
     const struct command del = {.name = "DEL", .key = buf_bytes(&request->key), .writes = true};
     const size_t lock = lock_key(replicas, del.key);
-    enum found found = look_up(replicas, del.key, answer);
+    struct write_state state;
+    enum found found = prepare_write(replicas, del.key, &state, answer);
     if (found == FOUND_DONE || found == FOUND_OTHER_TYPE) {
-        found = run_command(replicas, &del, answer);
+        found = run_command(replicas, &del, state, answer);
     }
     answer->outcome = outcome_of(found, answer);
     replicas_unlock(replicas, lock);
@@ -497,7 +438,7 @@ void replicas_nodes_for_key(struct replicas *replicas,
     struct holding holding;
     if (replicas_is_full(replicas)) {
         answer->outcome = REPLICAS_NOT_CONSISTENT;
-    } else if (!find_holding(replicas, buf_bytes(&request->key), &holding)) {
+    } else if (!lookup_holding(replicas, buf_bytes(&request->key), &holding)) {
         answer->reason = "No node is alive that could tell";
         answer->outcome = REPLICAS_UNAVAILABLE;
     } else {

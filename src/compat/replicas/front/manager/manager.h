@@ -13,7 +13,7 @@
  *
  * A thread of libuv's pool carries out each request in blocking steps. The steps depend on each
  * other, so callbacks would only triple the code. The loop just reads requests and writes answers,
- * and never waits.
+ * and never waits. The reads of one turn of the loop go to a thread together.
  *
  * This folder reaches the machine only through struct replicas_env. So the simulator runs it too,
  * with a fiber in place of each thread.
@@ -48,7 +48,8 @@
  * outlives the writes that they make. */
 #define REPLICAS_NODES_FILE "nodes"
 /* Idle connections pooled per node: one for each thread. */
-#define REPLICAS_CONNECTIONS_MAX 16
+#define REPLICAS_CONNECTIONS_MAX 64
+#define REPLICAS_BATCH_MAX       64
 
 struct replicas_node {
     char peer[32];   /* Its peer address; the owner sets it. */
@@ -134,6 +135,8 @@ bool replicas_is_full(struct replicas *replicas);
 /* Reduces `places` to the live members, the longest-running first and the silent ones last. Returns
  * their number. */
 size_t replicas_order_live(struct replicas *replicas, uint32_t *places, size_t count);
+/* The same for all places. */
+size_t replicas_order_all(struct replicas *replicas, uint32_t out_places[NODES_MAX]);
 /* Returns the node's /status page, or NULL if it does not serve. The caller owns the result. */
 json_t *replicas_status(struct replicas *replicas, size_t place);
 /* A page of a live member; NULL unless it answers 200 with JSON. The caller owns it. */
@@ -207,9 +210,23 @@ int replicas_change_map(struct replicas *replicas,
  * up_to_date.h. Returns false if `until_ms` passes first. */
 bool replicas_catch_up(struct replicas *replicas, uint32_t required, uint64_t until_ms);
 
-/* keys.c */
-/* `connection` may be NULL. */
+/* connections.c: `connection` may be NULL. */
 void replicas_disconnect(struct replicas *replicas, struct replicas_connection *connection);
+
+/* lookups.c: reads that arrive together share their round trips to the nodes. */
+struct replicas_batch {
+    size_t count;
+    struct replicas_batched_read {
+        const struct replicas_request *request; /* Borrowed, like the answer. */
+        struct replicas_answer *answer;
+        bool is_done; /* False at first. */
+    } reads[REPLICAS_BATCH_MAX];
+};
+/* Answers the reads that need only one replica's value, and blocks. The caller passes the others to
+ * replicas_carry_out, each on its own, because they may wait long. Any thread may call it. */
+void replicas_read_batch(struct replicas *replicas, struct replicas_batch *batch);
+
+/* keys.c */
 /* Creates a key, or for REPLICAS_UPDATE replaces the value of an existing one. */
 void replicas_write(struct replicas *replicas,
                     const struct replicas_request *request,

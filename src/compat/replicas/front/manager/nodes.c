@@ -228,6 +228,14 @@ size_t replicas_order_live(struct replicas *replicas, uint32_t *places, size_t c
     return live;
 }
 
+size_t replicas_order_all(struct replicas *replicas, uint32_t out_places[NODES_MAX])
+{
+    for (uint32_t i = 0; i < replicas->count; i++) {
+        out_places[i] = i;
+    }
+    return replicas_order_live(replicas, out_places, replicas->count);
+}
+
 json_t *replicas_get(struct replicas *replicas, size_t place, const char *path, uint32_t timeout_ms)
 {
     const struct replicas_http_call call = {"GET", path, "", timeout_ms};

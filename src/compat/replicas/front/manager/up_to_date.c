@@ -170,6 +170,17 @@ bool up_to_date_is_settled(struct replicas *replicas, struct replicas_bucket nam
     return is_settled;
 }
 
+bool up_to_date_is_unchanged(struct replicas *replicas,
+                             struct replicas_bucket name,
+                             size_t place,
+                             uint64_t since)
+{
+    replicas_lock(replicas, REPLICAS_LOCK_UP_TO_DATE);
+    const bool is_unchanged = find_bucket(replicas, name)->changed_at[place] <= since;
+    replicas_unlock(replicas, REPLICAS_LOCK_UP_TO_DATE);
+    return is_unchanged;
+}
+
 void up_to_date_begin_write(struct replicas *replicas, struct replicas_bucket name)
 {
     replicas_lock(replicas, REPLICAS_LOCK_UP_TO_DATE);

@@ -67,6 +67,11 @@ struct replicas_bucket up_to_date_bucket(int64_t shard, struct bytes key);
 uint32_t up_to_date_members(struct replicas *replicas, struct replicas_bucket name);
 /* Whether no write is in flight or in doubt, so that a value just read at one member is on all. */
 bool up_to_date_is_settled(struct replicas *replicas, struct replicas_bucket name);
+/* Whether the node has neither joined the set nor missed a write after `since` (up_to_date_now). */
+bool up_to_date_is_unchanged(struct replicas *replicas,
+                             struct replicas_bucket name,
+                             size_t place,
+                             uint64_t since);
 /* These enclose each attempt of a write, with its up_to_date_shrink. */
 void up_to_date_begin_write(struct replicas *replicas, struct replicas_bucket name);
 void up_to_date_end_write(struct replicas *replicas, struct replicas_bucket name, bool is_in_doubt);
