@@ -26,6 +26,10 @@
 #define LINES_AT_ONCE 1000
 /* With a prefix, each request examines at least this many keys, however few are wanted. */
 #define FILTERED_AT_ONCE 1000
+/* A JSON page that has keys is sent short of its limit once it has this size, or has taken this
+ * many requests, so that neither its memory nor its time grows with the keyspace. */
+#define PAGE_SIZE_ENOUGH     ((size_t)512 * 1024)
+#define PAGE_REQUESTS_ENOUGH 100
 
 struct scan {
     struct http_task task;
@@ -49,7 +53,9 @@ struct scan {
     struct http_timer timer;
     uint64_t cursor;
     enum scan_order order; /* Key order of the last requested page. */
-    struct buf reply;      /* The node's reply, until it is handled. */
+    struct buf items;      /* Owned: printed, but not sent yet. */
+    size_t reply_count;
+    struct buf reply; /* The node's reply, until it is handled. */
 };
 
 static void scan_free(struct scan *scan)
@@ -59,6 +65,7 @@ static void scan_free(struct scan *scan)
     }
     buf_deinit(&scan->pattern);
     buf_deinit(&scan->after);
+    buf_deinit(&scan->items);
     buf_deinit(&scan->reply);
     heap_free(scan);
 }
@@ -218,12 +225,16 @@ static bool read_page(struct reader *r,
     return item.kind == REPLY_ARRAY;
 }
 
-/* Sends a page's items. A JSON page may be empty only at the end, so that the client always has a
- * key for ?after. Returns false if the scan has ended and is freed. */
-static bool send_items(struct scan *scan, struct bytes items)
+/* Sends the items, unless a JSON page has room for more. Such a page may be empty only at the end,
+ * so that the client always has a key for ?after. Returns false if the scan has ended and is
+ * freed. */
+static bool send_items(struct scan *scan)
 {
+    const struct bytes items = buf_bytes(&scan->items);
     if (!scan->is_lines) {
-        const bool goes_on = items.size == 0 && scan->cursor != 0;
+        const bool has_enough = scan->left <= 0 || items.size >= PAGE_SIZE_ENOUGH ||
+                                scan->reply_count >= PAGE_REQUESTS_ENOUGH;
+        const bool goes_on = scan->cursor != 0 && (items.size == 0 || !has_enough);
         if (!goes_on) {
             answer_page(scan, items);
         }
@@ -234,6 +245,7 @@ static bool send_items(struct scan *scan, struct bytes items)
         scan->is_begun = true;
     }
     http_stream_add(scan->http, items);
+    buf_clear(&scan->items);
     if (scan->cursor == 0 || scan->left <= 0 || scan->http->is_head) {
         end_lines(scan, NULL);
         return false;
@@ -258,13 +270,11 @@ static bool take_reply(struct scan *scan)
         end_lines(scan, &error);
         return false;
     }
-    struct buf items = {0};
+    scan->reply_count++;
     scan->cursor = scan_cursor_from_client((uint64_t)cursor);
-    print_items(scan, &r, count, &items);
+    print_items(scan, &r, count, &scan->items);
     scan->was_short = scan->left > 0;
-    const bool goes_on = send_items(scan, buf_bytes(&items));
-    buf_deinit(&items);
-    return goes_on;
+    return send_items(scan);
 }
 
 static void on_reply(struct node_request *ask, struct bytes reply);
@@ -391,6 +401,7 @@ static bool take_query(struct scan *scan)
         (cursor > 0 && scan->has_after)) {
         return false;
     }
+    scan->left = scan->is_lines || scan->left < LIMIT_MAX ? scan->left : LIMIT_MAX;
     scan->cursor = scan_cursor_from_client((uint64_t)cursor);
     scan->has_values = values > 0;
     scan->wants_snapshot = snapshot > 0;

@@ -37,7 +37,7 @@ static bool asks_from(struct bench *bench, uint64_t cursor)
 TEST(a_page_has_keys_and_where_to_go_on)
 {
     struct bench *bench = bench_new(SESSION_HTTP);
-    ask(bench, "GET /v1/default?prefix=a%2A+b&limit=7&cursor=26", NULL);
+    ask(bench, "GET /v1/default?prefix=a%2A+b&limit=2&cursor=26", NULL);
     EXPECT(last_request(bench)->op == OP_SCAN && last_request(bench)->flags == 0);
     EXPECT(asks_from(bench, 26) && last_request(bench)->b == 1000);
     EXPECT(bytes_equal(last_request(bench)->args[0], bytes_of_text("a\\* b*")));
@@ -75,6 +75,28 @@ TEST(a_page_is_empty_only_at_the_end)
     EXPECT(bench->node.submitted == 2 && asks_from(bench, 10));
     answer_keys(bench, "34", 2, 0);
     EXPECT(answered(bench, 200, "{\"cursor\":\"34\",\"keys\":[\"k1\"]}"));
+    bench_free(bench);
+}
+
+TEST(a_page_collects_scattered_keys_up_to_its_limit_but_not_without_end)
+{
+    struct bench *bench = bench_new(SESSION_HTTP);
+    ask(bench, "GET /v1/default?prefix=k&limit=3", NULL);
+    answer_keys(bench, "10", 1, 0);
+    session_resume(bench->session);
+    EXPECT(asks_from(bench, 10));
+    answer_keys(bench, "34", 2, 0);
+    EXPECT(answered(bench, 200, "{\"cursor\":\"34\",\"keys\":[\"k0\",\"k0\",\"k1\"]}"));
+    ask(bench, "GET /v1/default?values=1", NULL);
+    answer_keys(bench, "10", 1, (size_t)512 * 1024);
+    EXPECT(answered(bench, 200, "{\"cursor\":\"10\",\"items\":["));
+    ask(bench, "GET /v1/default?prefix=k", NULL);
+    answer_keys(bench, "10", 1, 0);
+    for (int i = 1; i < 100; i++) {
+        session_resume(bench->session);
+        answer_keys(bench, "18", 0, 0);
+    }
+    EXPECT(answered(bench, 200, "{\"cursor\":\"18\",\"keys\":[\"k0\"]}"));
     bench_free(bench);
 }
 
