@@ -118,7 +118,12 @@ bool node_group_lag(const struct control *control, size_t place, node_id member,
         return false;
     }
     const raft_index last = raft->log.last_index;
-    const raft_index at = member == control->ctx->self ? last : follower_position(replica, member);
+    raft_index at = member == control->ctx->self ? last : follower_position(replica, member);
+    /* A new leader knows nothing of a member that has not answered it, except that the member lacks
+     * the entries of this term. */
+    if (at == 0 && progress->session == 0 && progress->heard_at_ms <= raft->elected_at_ms) {
+        at = minus_u64(raft->term_start_index, 1);
+    }
     *out_lag = at < last ? last - at : 0;
     return true;
 }

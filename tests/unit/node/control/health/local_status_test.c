@@ -132,6 +132,8 @@ TEST(a_member_that_has_not_answered_a_new_leader_lags_since_the_election)
         const struct node *node = world.places[leader].node;
         const uint64_t age_ms = node_group_lag_ms(node->control, place_of(node, 1), gone);
         EXPECT(age_ms > 0 && age_ms <= 2500);
+        uint64_t lag = 0;
+        EXPECT(node_group_lag(node->control, place_of(node, 1), gone, &lag) && lag == 1);
         root_run_for(&world, 1000);
         EXPECT(node_group_lag_ms(node->control, place_of(node, 1), gone) == age_ms + 1000);
         world_close(&world);
