@@ -23,6 +23,7 @@
 #include "node/background/pacer.h"
 #include "node/context/apply_timer.h"
 #include "node/control/map/removal.h"
+#include "node/control/membership/boot/ignored_list.h"
 #include "node/control/rebalance/slow_disk.h"
 #include "node/offline/failover/survivor.h"
 #include "node/raft/inspect/trace.h"
@@ -328,31 +329,15 @@ static void open_users(struct server *server)
     }
 }
 
-/* Warns if the configured list of nodes differs from the members. The list has no effect once the
- * cluster has formed. */
+/* Warns if the configured list names nodes that have never been members. The list has no effect
+ * once the cluster has formed, and need not follow later changes of its members. */
 static void compare_list(const struct server *server)
 {
-    const struct node_options *options = &server->config.node;
-    struct node_status status;
-    node_status(server->node, &status);
-    const bool has_list = options->address_count > 1 && server->place.cell == 0;
-    if (!has_list || !status.booted) {
-        return;
-    }
-    const size_t members = cluster_count_processes(node_map(server->node->ctx), NULL);
-    if (members > 1 && strcmp(node_address(server->node->links, status.self), options->self) != 0) {
-        return; /* A node that has moved uses its list to find the others. */
-    }
-    bool is_same = members == options->address_count;
-    for (size_t i = 0; i < options->address_count && is_same; i++) {
-        is_same = false;
-        for (size_t j = 0; j < status.peer_count; j++) {
-            is_same = is_same || strcmp(options->addresses[i], status.peers[j].address) == 0;
-        }
-    }
-    if (!is_same) {
-        log_event(LOG_WARN, "cluster_list_ignored", "members=%zu listed=%zu reason=\"%s\"", members,
-                  options->address_count,
+    struct cluster_address nonmember;
+    if (node_ignored_list(server->node->control, &nonmember) == IGNORED_LIST_OWN) {
+        log_event(LOG_WARN, "cluster_list_ignored", "members=%zu listed=%zu reason=\"%s\"",
+                  cluster_count_processes(node_map(server->node->ctx), NULL),
+                  server->config.node.address_count,
                   "the data directory belongs to a cluster with other members; they are changed "
                   "with quorate member");
     }

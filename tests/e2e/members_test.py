@@ -96,6 +96,11 @@ def replace():
     equal(len(found), 5)
     cluster.wait_ready([6])
     keys_are_there(6)
+    cluster.processes[2].stop()
+    restarted = cluster.start(2, cluster=founders)
+    cluster.wait_ready([2])
+    expect("cluster_list_ignored" not in restarted.stderr(), "a replaced founder may stay listed")
+    wait_until(lambda: all(each["alive"] for each in members().values()), 15, "all are alive")
 
 
 @case("one is drained and removed: four are left, and every key is there")
