@@ -151,7 +151,9 @@ cover: ## line and branch coverage of the unit tests, into build/coverage/report
 	@scripts/cover.sh
 
 .PHONY: install
-install: release ## install the program and the C library (PREFIX=/usr/local, DESTDIR=)
+install: ## install the program, the C library, units and examples (PREFIX=/usr/local, DESTDIR=)
+	@scripts/install_deps.sh build
+	@scripts/build.sh release quorate libquorate
 	@cmake --install build/release --prefix "$(PREFIX)"
 
 .PHONY: deb

@@ -27,6 +27,22 @@ def install():
     return directory / "usr"
 
 
+@case("the units are installed for the installed program, with the alerts and the dashboard")
+def service():
+    prefix = new_directory()
+    code, _, err = run(["cmake", "--install", ROOT / "build" / "release", "--prefix", prefix,
+                        "--component", "service"])
+    equal(code, 0, err)
+    for unit in [*ROOT.glob("packaging/*.service"), *ROOT.glob("packaging/*.timer")]:
+        equal((prefix / "lib/systemd/system" / unit.name).read_text(),
+              unit.read_text().replace("/usr/bin/quorate", f"{prefix}/bin/quorate"))
+    for name in ("lib/sysusers.d/quorate.conf", "share/quorate/quorate.conf",
+                 "share/quorate/alerts.yml", "share/quorate/grafana-dashboard.json"):
+        expect((prefix / name).is_file(), name)
+    plan = run(["make", "--dry-run", "--directory", ROOT, "install"])[1]
+    expect("libquorate" in plan and "quorate-sim" not in plan, plan)
+
+
 @case("bash completes commands, flags and their values")
 def bash():
     script = install() / "share" / "bash-completion" / "completions" / "quorate"

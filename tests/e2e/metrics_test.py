@@ -171,6 +171,9 @@ def used():
     for name, text in samples:
         labels.setdefault(name, set()).update(re.findall(r"(\w+)=", text or ""))
     expressions = alarms() + panels()
+    for name in ("keyspace_size_bytes", "keyspace_quota_bytes", "backup_timestamp_seconds",
+                 "archive_lag_seconds"):
+        expect(any(name in expression for expression, _ in panels()), f"no panel shows {name}")
     expect(len(expressions) > 40, "all of them were found")
     for expression, text in expressions:
         names = re.findall(r"\b(?:quorate|process)_\w+", expression)
@@ -232,7 +235,10 @@ def prometheus():
     def data(expression):
         return ask("/api/v1/query?" + urllib.parse.urlencode({"query": expression})).get("result")
 
-    with Resp(dev.resp(1)) as connection:
+    code, out, err = run([QUORATE, "backup", directory / "backup", "--http",
+                          f"127.0.0.1:{dev.http(1)}"])
+    equal(code, 0, out + err)
+    with Resp(dev.resp(1)) as connection, registered_archive():
         def scraped():
             connection.ok("SET", "a", "b")
             return data("quorate_info") and data("rate(quorate_info[5s])")
