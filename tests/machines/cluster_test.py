@@ -10,7 +10,7 @@ import time
 
 import debs
 from clients import Clients, WritesLost
-from deployment import CARTS, SHOP, Deployment, NodeFailed, wait_slowly
+from deployment import CARTS, SHOP, Deployment, NodeFailed, sections, wait_slowly
 from guest import LIMIT_S
 from harness import case, contains, equal, expect, main, note
 
@@ -64,11 +64,11 @@ def all_lose_power():
 def settings_survive():
     with deployment().logs_on_failure() as cluster:
         name = random.choice(list(cluster.hosts))
-        cluster.sh(f"quorate cert node {name} --dir certs --force")
         listing = "cat /etc/quorate/node.crt /etc/quorate/node.key /etc/quorate/quorate.conf"
         cluster.hosts[name].sh("sed -i /^bootstrap/d /etc/quorate/quorate.conf; sync")
-        cluster.sh(f"put {name} node.crt < certs/{name}.crt; put {name} node.key < certs/{name}.key"
-                   f"\nforbid_founding {name}")
+        steps = dict(sections())
+        cluster.sh(f"hosts={name}\n{steps['Renew certificates or rotate the CA'][1]}"
+                   f"{steps['4. Start the nodes'][1]}")
         stored = cluster.hosts[name].sh(listing)
         cluster.hosts[name].power_off()
         cluster.disks[name].lose_power(tears=False)

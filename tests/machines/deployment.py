@@ -12,7 +12,7 @@ import ssl
 import time
 
 import images
-from helpers.deployment_guide import DIRECTORY, VIEW, sections
+from helpers.deployment_guide import DIRECTORY, QUOTED, VIEW, sections
 from guest import LIMIT_S, Guest
 from harness import Resp, contains, equal, http_get, note, wait_until
 from switch import Switch
@@ -26,7 +26,6 @@ PACKAGES = ("chrony",)
 SHOP, CARTS = 1, 2  # The numbers of the guide's keyspace, and of a leaderless one.
 STALL_LIMIT_S = 10
 POLL_S = 1  # Each question costs a guest a TLS handshake.
-QUOTED = re.compile(r'  # "([^"]+)"$', re.M)
 
 # OpenSSL's code for SSSE3 is slower in emulation than its plain code.
 SERVICE_OVERRIDE = """[Service]
@@ -40,7 +39,7 @@ NTP_SERVER = "local stratum 1\nallow 10.77.0.0/24\n"
 NTP_CLIENT = "server workstation iburst minpoll 1 maxpoll 1\nmakestep 0.1 -1\n"
 # The guide says to source cluster.sh in each new shell.
 NEW_SHELL = f"""set -u; cd {DIRECTORY}; umask 077
-quorate() {{ command quorate "$@" $([ $1 = cert ] || echo --timeout-ms 60000); }}
+quorate() {{ command quorate "$@" $([ $1 = cert -o $1 = configure ] || echo --timeout-ms 60000); }}
 [ ! -e cluster.sh ] || source cluster.sh
 """
 
@@ -54,9 +53,10 @@ def wait_slowly(predicate, what):
 
 
 class Deployment:
-    """Follows the guide's steps 1 to 6 with `package`, and adds the leaderless keyspace `carts`."""
+    """Follows the guide's steps 1 to 6 with `package`, and adds the leaderless keyspace `carts`.
+    `guide` is the text of the guide that came with an earlier release's package."""
 
-    def __init__(self, package):
+    def __init__(self, package, guide=None):
         self.switch = Switch([*HOSTS, SPARE_HOST, "workstation"])
         self.workstation = Guest("workstation", MEMORY_MIB, PACKAGES, switch=self.switch)
         self.hosts = {}
@@ -69,7 +69,8 @@ class Deployment:
         self.add_hosts(*HOSTS)
         self.give_package(package)
         with self.logs_on_failure():
-            self.follow(*(heading for heading, _ in sections() if heading[0].isdigit()))
+            self.follow(*(heading for heading, _ in sections(guide) if heading[0].isdigit()),
+                        guide=guide)
             self.sh(f"quorate keyspace create carts --engine leaderless --number {CARTS} --shards 1"
                     "\nquorate user set shop keyspace=carts")
 
@@ -132,10 +133,10 @@ class Deployment:
             raise ValueError(output)
         return True
 
-    def follow(self, *headings):
+    def follow(self, *headings, guide=None):
         """Runs the blocks of these sections, and gives the clients their credentials."""
         for heading in headings:
-            for block in dict(sections())[heading]:
+            for block in dict(sections(guide))[heading]:
                 if VIEW.fullmatch(block):
                     wait_slowly(lambda b=block: self._holds(b), "the cluster is as the guide shows")
                 else:

@@ -8,12 +8,14 @@ import debs
 from helpers import released
 from clients import Clients
 from deployment import SPARE_HOST, Deployment, sections
-from harness import case, expect, main, note
+from harness import ROOT, case, expect, main, note
+from helpers.hosts import do
 
 
 @functools.cache
 def deployment():
-    return Deployment(debs.package(released.program(), released.COMMIT))
+    guide = do("git", "-C", ROOT, "show", f"{released.COMMIT}:docs/guide/deployment.md")
+    return Deployment(debs.package(released.program(), released.COMMIT), guide)
 
 
 def runs_installed_program(host):

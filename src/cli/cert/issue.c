@@ -66,6 +66,11 @@ static bool is_host(const char *text)
     return is_address(text) || (is_dns_name(name) && name[strspn(name, "0123456789.")] != '\0');
 }
 
+bool cert_can_name_host(const char *name)
+{
+    return is_host(name) && name[0] != '*' && strcmp(name, CERT_CA_NAME) != 0;
+}
+
 /* Appends "DNS:name," or "IP:address,", unless the list has it. */
 static void list_host(struct buf *list, const char *host)
 {
@@ -248,9 +253,7 @@ static bool read_ca(const char *directory, struct identity *ca, char *error, siz
     return ca->certificate != NULL;
 }
 
-/* Writes a temporary file and renames it, so that a node that reloads never sees half a file, and a
- * symbolic link is not followed. */
-static bool write_pem(const char *path, const struct identity *identity, bool is_key)
+bool cert_write_file(const char *path, struct bytes contents, mode_t mode)
 {
     char temporary[PATH_MAX + 8];
     (void)snprintf(temporary, sizeof temporary, "%s.XXXXXX", path);
@@ -258,18 +261,31 @@ static bool write_pem(const char *path, const struct identity *identity, bool is
     if (fd < 0) {
         return false;
     }
-    BIO *file = BIO_new_fd(fd, BIO_NOCLOSE);
-    const bool is_written =
-        file != NULL &&
-        (is_key ? PEM_write_bio_PrivateKey(file, identity->key, NULL, NULL, 0, NULL, NULL) == 1
-                : PEM_write_bio_X509(file, identity->certificate) == 1 && fchmod(fd, 0644) == 0) &&
-        fsync(fd) == 0 && rename(temporary, path) == 0;
+    errno = ENOSPC; /* A short write sets no reason. */
+    const bool is_written = write(fd, contents.data, contents.size) == (ssize_t)contents.size &&
+                            fchmod(fd, mode) == 0 && fsync(fd) == 0 && rename(temporary, path) == 0;
     const int reason = errno;
-    BIO_free(file);
     (void)close(fd);
     if (!is_written) {
         (void)unlink(temporary);
     }
+    errno = reason;
+    return is_written;
+}
+
+static bool write_pem(const char *path, const struct identity *identity, bool is_key)
+{
+    BIO *memory = BIO_new(BIO_s_secmem());
+    const bool is_printed =
+        memory != NULL &&
+        (is_key ? PEM_write_bio_PrivateKey(memory, identity->key, NULL, NULL, 0, NULL, NULL)
+                : PEM_write_bio_X509(memory, identity->certificate)) == 1;
+    char *text = NULL;
+    const long size = is_printed ? BIO_get_mem_data(memory, &text) : 0;
+    const bool is_written =
+        is_printed && cert_write_file(path, bytes_of(text, (size_t)size), is_key ? 0600 : 0644);
+    const int reason = errno;
+    BIO_free(memory);
     errno = reason;
     return is_written;
 }

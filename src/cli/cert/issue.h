@@ -3,9 +3,12 @@
 #ifndef Q_CLI_CERT_ISSUE_H
 #define Q_CLI_CERT_ISSUE_H
 
+#include "base/bytes.h"
+
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/types.h>
 
 #define CERT_CA_NAME "ca"
 #define CERT_CA_DAYS 3650
@@ -26,5 +29,12 @@ struct cert_request {
 /* Returns Q_OK; Q_EINVAL for an invalid name or host; Q_EEXIST; or Q_EIO. On failure, `error` has a
  * message. */
 int cert_issue(const struct cert_request *request, char *error, size_t error_size);
+
+/* Whether a node's certificate with this name is valid for a host of the same name. */
+bool cert_can_name_host(const char *name);
+
+/* Writes a temporary file and renames it, so that a node that reloads never sees half a file, and a
+ * symbolic link is not followed. After false, errno has the reason. */
+bool cert_write_file(const char *path, struct bytes contents, mode_t mode);
 
 #endif

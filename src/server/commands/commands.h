@@ -55,6 +55,8 @@ extern const struct subcommands leader_command;
 extern const struct subcommands keyspace_command;
 extern const struct subcommands user_command;
 extern const struct subcommands cert_command;
+extern const struct subcommand configure_command;
+extern const struct subcommand ready_command;
 extern const struct subcommands upgrade_command;
 extern const struct subcommands import_command;
 extern const struct subcommands export_command;

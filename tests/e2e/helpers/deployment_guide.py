@@ -11,11 +11,15 @@ import ssl
 import subprocess
 import threading
 
+import yaml
+
 from harness import ROOT, Error, Resp, contains, encode, equal, expect, note, run, wait_until
 from helpers.deployment_recipes import Recipes
 from helpers.hosts import do
 
-HOSTS = ("db1", "db2", "db3", "db4")
+HOSTS = ("db1", "db2", "db3", "db4", "db5")
+GUIDE = ROOT / "docs" / "guide" / "deployment.md"
+QUOTED = re.compile(r'  # "([^"]+)"$', re.M)
 DIRECTORY = "/root/cluster"
 BLOCK_LIMIT_S = 180
 SETTLE_S = 60
@@ -23,15 +27,20 @@ SETTLE_S = 60
 VIEW = re.compile(r"(quorate (status|doctor)\b.*\n)+")
 
 
-def sections():
-    """[(heading, [block, ...]), ...]"""
+def sections(text=None):
+    """[(heading, [block, ...]), ...] of the guide, or of `text`, an earlier release's guide."""
     result = []
-    text = (ROOT / "docs" / "guide" / "deployment.md").read_text()
+    text = text or GUIDE.read_text()
     for heading, block in re.findall(r"^#+ ([^\n]*)|^```bash\n(.*?)^```", text, re.M | re.S):
         if heading:
             result.append((heading, []))
         else:
             result[-1][1].append(block)
+    # The restore of the whole cluster tells its reader to repeat step 4.
+    found = dict(result)
+    if "run both blocks of [step 4]" in text:
+        found["Restore the whole cluster"][1:1] = [
+            QUOTED.sub("", block) for block in found["4. Start the nodes"]]
     return [section for section in result if section[1]]
 
 
@@ -64,7 +73,7 @@ class Shell:
     def _check(self, block, how):
         code, output = self._run(block, how)
         equal(code, 0, f"{block}{output[-3000:]}\nexit code")
-        for quoted in re.findall(r'  # "([^"]+)"$', block, re.M):
+        for quoted in QUOTED.findall(block):
             contains(output, quoted, block)
 
     def _holds(self, block):
@@ -157,9 +166,11 @@ class Reader:
         self.load = Load(network)
         self.in_backup = []
         self.old_ca = None
+        self.old_password = None
         self.before = {
             "6. Check the cluster": self.start_load,
             "Back up": self.note_backup,
+            "Rotate a password": self.note_password,
             "Renew certificates or rotate the CA": self.note_ca,
             "Replace a host": network.hosts["db3"].power_off,
             "Restore the whole cluster": self.verify_all_writes,
@@ -167,6 +178,8 @@ class Reader:
         self.after = {
             "4. Start the nodes": self.verify_closed,
             "6. Check the cluster": lambda: Recipes(network, DIRECTORY).check(self.shell),
+            "Monitor": self.verify_scrape,
+            "Rotate a password": self.verify_new_password,
             "Renew certificates or rotate the CA": self.verify_new_ca,
             "Restore a keyspace": self.verify_restored_keyspace,
             "Restore the whole cluster": self.verify_restored_cluster,
@@ -188,11 +201,32 @@ class Reader:
             if not isinstance(refusal, Error):
                 refusal = connection.command("GET", "x")
             contains(str(refusal), "NOPERM", "the application in another keyspace")
+            for words in (("SCRIPT", "FLUSH"), ("SUBSCRIBE", "billing:1")):
+                contains(str(connection.command(*words)), "NOPERM", " ".join(words))
         self.load.start()
         self.load.wait_for_progress()
 
     def note_backup(self):
         self.in_backup = list(self.load.acknowledged)
+
+    def verify_scrape(self):
+        """Requests each target as the guide's configuration tells Prometheus to."""
+        text = re.search(r"^```yaml\n(.*?)^```", GUIDE.read_text(), re.M | re.S)[1]
+        job, = yaml.safe_load(text)["scrape_configs"]
+        password = (self.load.files / job["basic_auth"]["password_file"]).read_text().strip()
+        for target in job["static_configs"][0]["targets"]:
+            contains(do(*self.network.workstation.command(
+                "curl", "--silent", "--max-time", "30", "--cacert",
+                f"{DIRECTORY}/{job['tls_config']['ca_file']}", "--user",
+                f"{job['basic_auth']['username']}:{password}",
+                f"{job['scheme']}://{target}/metrics")), "\nquorate_info{")
+
+    def note_password(self):
+        self.old_password = (self.load.files / "shop.password").read_text().strip()
+
+    def verify_new_password(self):
+        with self.load.connect("db1") as connection:
+            contains(str(connection.command("AUTH", "shop", self.old_password)), "WRONGPASS")
 
     def note_ca(self):
         self.old_ca = (self.load.files / "trusted.crt").read_text()
@@ -213,12 +247,13 @@ class Reader:
 
     def verify_all_writes(self):
         self.load.stop()
-        for host in ("db1", "db2", "db4"):
+        for host in ("db1", "db2", "db4", "db5"):
             self.load.verify(self.load.acknowledged, host)
         note(f"{len(self.load.acknowledged)} acknowledged writes, {len(self.in_backup)} before the "
              f"backup, none lost; clients changed nodes {self.load.failures} times")
 
     def verify_restored_cluster(self):
+        (self.load.files / "shop.password").write_text(self.old_password)  # That of the backup.
         self.load.verify(self.in_backup, "db4")
 
     def read(self):

@@ -13,8 +13,8 @@ SETTLE_S = 60
 # The step of the load balancer guide, installed as the deployment guide renews certificates.
 CERTIFICATES = f"""for host in db1 db2 db3; do
     quorate cert node $host {NAME} --dir certs --force
-    put $host node.crt < certs/$host.crt
-    put $host node.key < certs/$host.key
+    ssh root@$host 'cat > /etc/quorate/node.key' < certs/$host.key
+    ssh root@$host 'cat > /etc/quorate/node.crt' < certs/$host.crt
     ssh root@$host systemctl reload quorate
 done
 quorate cert node {NAME} --dir certs

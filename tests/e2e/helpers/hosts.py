@@ -21,7 +21,12 @@ SSH = f"""host=${{1#root@}}; shift
 exec nsenter --target "$(cat /run/host-pids/$host)" --all --root --wd \\
     {shlex.join(ENVIRONMENT)} sh -c "cd /root; $*"
 """
-SCP = 'exec ssh "${2%%:*}" "cat > ${2#*:}" < "$1"\n'
+SCP = """if [ "$1" = -r ]; then
+    tar --create --directory "$(dirname "$2")" "$(basename "$2")" | ssh "${3%:}" tar --extract
+    exit
+fi
+exec ssh "${2%%:*}" "cat > ${2#*:}" < "$1"
+"""
 SUDO = 'exec "$@"\n'
 
 
