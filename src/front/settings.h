@@ -19,6 +19,7 @@ struct settings {
     uint64_t memory_used;          /* The last measurement. */
     uint64_t measure_at_ms;        /* When the next measurement is due. */
     uint32_t notify_flags;         /* notify-keyspace-events. */
+    uint32_t changed;              /* A bit for each row of config.c's settings with an effect. */
     bool has_notify_flags;         /* False = not set; the default is AKE. */
 };
 
@@ -27,5 +28,7 @@ bool settings_notify(const struct settings *settings, char flag);
 /* Returns false, and changes nothing, if a character is not a flag. */
 bool settings_set_notify(struct settings *settings, struct bytes flags);
 void settings_print_notify(const struct settings *settings, struct buf *out);
+/* Prints the metric that names the changed settings (front/resp/commands/config.c). */
+void settings_print_metrics(const struct settings *settings, struct buf *out);
 
 #endif

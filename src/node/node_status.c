@@ -11,8 +11,10 @@
 #include "node/node.h"
 #include "node/raft/checksum/checksum.h"
 #include "node/raft/rollback_driver.h"
+#include "node/router/blocking/waits.h"
 #include "node/router/read/time_tick.h"
 #include "node/router/request/requests.h"
+#include "node/router/request/router_state.h"
 
 #include <stdio.h>
 
@@ -125,6 +127,13 @@ void node_status(const struct node *node, struct node_status *out_status)
     out_status->fences = node->ctx->counters.fences_total;
     out_status->key_count_mismatches = node->ctx->counters.key_count_mismatches;
     out_status->expired_keys = changes_expired_count(node->groups);
+    out_status->expired_fields = changes_expired_field_count(node->groups);
+    const struct waits *waits = node->router->waits;
+    if (waits != NULL) {
+        out_status->timed_waiters = waits->timed_count;
+        out_status->awaited_keys = waits->key_count;
+        out_status->awaited_group_keys = waits->group_key_count;
+    }
     out_status->messages_dropped = broadcasts_dropped(node->links);
     for (size_t place = 0; place < node_group_count(node->groups); place++) {
         out_status->stored_keys += groups_replica(node->groups, node_group_at(node->groups, place))

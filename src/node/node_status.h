@@ -50,6 +50,10 @@ struct node_status {
     uint64_t forwarded;        /* Requests forwarded to a leader since start. */
     uint64_t elections;        /* Role changes to candidate since start. */
     uint64_t expired_keys;     /* Expired keys removed by local Raft replicas since start. */
+    uint64_t expired_fields;   /* The same for fields of hashes. */
+    size_t timed_waiters;      /* Blocking commands here that have a timeout. */
+    size_t awaited_keys;       /* Keys of all blocking commands here, counted for each command. */
+    size_t awaited_group_keys; /* Those of XREADGROUP, which ends if its key is deleted. */
     uint64_t stored_keys;      /* Keys in the local Raft replicas that keep a key count. */
     uint64_t messages_dropped; /* Pub/sub messages dropped because a peer did not answer. */
     /* Reads confirmed as leader since start, by method. */

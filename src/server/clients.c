@@ -517,13 +517,22 @@ size_t server_clients(const struct server *server)
 struct client_traffic server_client_traffic(void *context)
 {
     const struct server *server = context;
-    struct client_traffic traffic = {.refused = server->front.reserved_refused};
+    struct client_traffic traffic = {.refused = server->front.reserved_refused,
+                                     .slow_readers = server->front.drops.counts[DROP_SLOW_READER],
+                                     .turns = histogram_count(&server->metrics.turns),
+                                     .turns_us = server->metrics.turns.sum_us,
+                                     .applies_us = server->metrics.applies.sum_us};
     for (size_t i = 0; i < server->config.listener_count; i++) {
         if (server->resp[i].listener != NULL) {
             const struct listener_stats stats = listener_stats(server->resp[i].listener);
             traffic.input_bytes += stats.input_bytes;
             traffic.output_bytes += stats.output_bytes;
+            traffic.reads += stats.reads;
+            traffic.writes += stats.writes;
             traffic.refused += stats.refused;
+            traffic.evicted += stats.memory_closed - stats.overruns;
+            traffic.slow_readers += stats.slow_closed;
+            traffic.overruns += stats.overruns;
         }
     }
     return traffic;

@@ -118,6 +118,7 @@ struct notifications {
     size_t last;        /* Offset of the last record; SIZE_MAX = it takes no more events. */
     size_t covered;     /* The overlay's operations before this index have their events. */
     uint64_t expired_count;
+    uint64_t expired_field_count;
     /* The next three describe the running command. */
     struct buf created;
     struct buf named;
@@ -536,6 +537,18 @@ void notifications_discard(struct machine *machine, uint64_t expired_count)
 uint64_t notifications_expired_count(const struct notifications *notifications)
 {
     return notifications->expired_count;
+}
+
+void notify_count_expired_fields(struct machine *machine, uint64_t count)
+{
+    if (machine->notifications != NULL) {
+        machine->notifications->expired_field_count += count;
+    }
+}
+
+uint64_t notifications_expired_field_count(const struct notifications *notifications)
+{
+    return notifications->expired_field_count;
 }
 
 struct reader notifications_take(struct machine *machine)

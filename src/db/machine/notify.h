@@ -64,6 +64,9 @@ void notifications_discard(struct machine *machine, uint64_t expired_count);
 struct reader notifications_taken(const struct machine *machine);
 /* Returns the number of `expired` events so far. */
 uint64_t notifications_expired_count(const struct notifications *notifications);
+/* Counts hash fields that were purged because they had expired, and returns their number so far. */
+void notify_count_expired_fields(struct machine *machine, uint64_t count);
+uint64_t notifications_expired_field_count(const struct notifications *notifications);
 /* Whether records that came from elsewhere are well formed. */
 bool notifications_are_sound(struct bytes records);
 void notification_write(struct buf *records, event_list events, struct bytes key);

@@ -120,6 +120,9 @@ Q_NOINLINE static void write_command(const struct call *call, enum audit_event e
     audit_append_actor(&line, session);
     buf_append_format(&line, " db=%u", (unsigned)call->resp->keyspace_number);
     audit_append_text(&line, "command", buf_bytes(&text));
+    if (row->id == CMD_CONFIG_SET && event == AUDIT_ADMIN_COMMAND) {
+        buf_append_text(&line, " scope=\"only this node, until it restarts\"");
+    }
     buf_deinit(&text);
     audit_write(session->front->directory, event, &line);
 }

@@ -26,6 +26,8 @@ static void sample_rates(struct front *front, uint64_t now_ms)
         const struct client_traffic traffic = metrics->client_traffic(metrics->context);
         command_rate_sample(&metrics->commands.input_rate, traffic.input_bytes, now_ms);
         command_rate_sample(&metrics->commands.output_rate, traffic.output_bytes, now_ms);
+        command_rate_sample(&metrics->commands.turn_rate, traffic.turns, now_ms);
+        command_rate_sample(&metrics->commands.turn_us_rate, traffic.turns_us, now_ms);
     }
 }
 

@@ -27,11 +27,21 @@ struct error_count {
     uint64_t count;
 };
 
-/* The traffic of the RESP listeners since startup. */
+/* The traffic of the RESP listeners since startup, and the turns of the loop that serves it. */
 struct client_traffic {
     uint64_t input_bytes;
     uint64_t output_bytes;
-    uint64_t refused; /* Connections. */
+    uint64_t reads;
+    uint64_t writes;
+    /* Connections that were refused, or closed for client-memory-max, for replies that they did not
+     * read, or for a pipeline that did not fit. */
+    uint64_t refused;
+    uint64_t evicted;
+    uint64_t slow_readers;
+    uint64_t overruns;
+    uint64_t turns;
+    uint64_t turns_us;
+    uint64_t applies_us;
 };
 
 /* Commands or bytes a second, between the last two samples. */
@@ -51,6 +61,8 @@ struct command_stats {
     struct command_rate rate;
     struct command_rate input_rate;
     struct command_rate output_rate;
+    struct command_rate turn_rate;
+    struct command_rate turn_us_rate;
     /* Access control refusals, by the reason that ACL LOG shows. */
     uint64_t denied_logins;
     uint64_t denied_commands;
@@ -59,6 +71,7 @@ struct command_stats {
     /* The values, at the last reset, of counters that are kept elsewhere. */
     uint64_t connections_before;
     uint64_t expired_before;
+    uint64_t expired_fields_before;
     uint64_t evicted_before;
     struct client_traffic traffic_before;
 };

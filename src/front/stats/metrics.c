@@ -275,6 +275,7 @@ static void print_node(struct buf *out, const struct front *front)
     print_numbers(out, numbers, sizeof numbers / sizeof numbers[0]);
     print_confirmed(out, &status);
     drops_print_metrics(front, out);
+    settings_print_metrics(&front->settings, out);
 }
 
 /* ---- peers and shards ---- */

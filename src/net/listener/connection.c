@@ -309,6 +309,7 @@ static void catch_up(struct connection *connection)
 void connection_take_input(struct connection *connection, ssize_t size)
 {
     connection->listener->stats.input_bytes += size > 0 ? (uint64_t)size : 0;
+    connection->listener->stats.reads += size > 0 ? 1 : 0;
     if (size >= 0 && connection->session != NULL && reads_ahead(connection)) {
         on_read_ahead(connection, (size_t)size);
         return;
@@ -562,6 +563,7 @@ static void check_stuck(struct connection *connection, uint64_t now_ms)
                   "reason=\"its pipeline does not fit into client-memory-max\" bytes=%zu",
                   connection->ahead.memory);
         connection->listener->stats.memory_closed++;
+        connection->listener->stats.overruns++;
         connection->is_overrun = true;
         read_ahead_clear(&connection->ahead);
         connection_finish(connection);

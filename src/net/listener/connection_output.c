@@ -37,6 +37,7 @@ static void begin_write(struct connection *connection, struct buf *output, size_
     buf_append(&connection->writing, bytes_of(buf_bytes(output).data, size));
     buf_trim(output, size);
     connection->listener->stats.output_bytes += size;
+    connection->listener->stats.writes++;
     connection->is_writing = true;
 }
 
@@ -108,6 +109,7 @@ static bool write_output(struct connection *connection, struct buf *output)
     if (written > 0) {
         connection->has_moved = true;
         connection->listener->stats.output_bytes += (uint64_t)written;
+        connection->listener->stats.writes++;
         buf_trim(output, (size_t)written);
     }
     if (buf_size(output) > 0) {

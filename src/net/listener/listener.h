@@ -82,11 +82,14 @@ struct listener_stats {
     uint64_t accepted;
     uint64_t input_bytes;
     uint64_t output_bytes;
+    uint64_t reads;
+    uint64_t writes;
     uint64_t refused;       /* Above the limit, or refused by the owner. */
     uint64_t slow_closed;   /* Did not read its replies. */
     uint64_t silent_closed; /* Idle, or silent in mid-request. */
     uint64_t evicted;       /* Idle or in a long poll, and closed for a new client. */
     uint64_t memory_closed; /* Closed because the budget was used up. */
+    uint64_t overruns;      /* Those of `memory_closed` whose unread pipeline did not fit. */
     uint64_t tls_failed;    /* The handshake failed or stalled, or the CA is no longer trusted. */
     size_t plain;           /* Connections without TLS on a listener that has TLS. */
 };

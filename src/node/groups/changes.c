@@ -357,6 +357,12 @@ uint64_t changes_expired_count(const struct groups *groups)
            long_entry_expired_count(groups->long_entry);
 }
 
+uint64_t changes_expired_field_count(const struct groups *groups)
+{
+    return notifications_expired_field_count(groups->change_memory.notifications) +
+           long_entry_expired_field_count(groups->long_entry);
+}
+
 void changes_skip_to(struct groups *groups, struct changes *changes, raft_index applied)
 {
     if (changes->last != applied) {

@@ -78,6 +78,8 @@ void changes_add(struct groups *groups,
 void changes_note(struct replica *replica, raft_index index);
 /* Returns the number of expired keys that local Raft replicas have removed since the start. */
 uint64_t changes_expired_count(const struct groups *groups);
+/* The same for fields of hashes. */
+uint64_t changes_expired_field_count(const struct groups *groups);
 /* Forgets all changes and continues after `applied`, if the state reached that index without
  * applying entries, as by a snapshot. */
 void changes_skip_to(struct groups *groups, struct changes *changes, raft_index applied);

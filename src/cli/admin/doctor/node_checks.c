@@ -180,6 +180,24 @@ static void check_crossing(struct doctor *doctor, int64_t node, const struct doc
     }
 }
 
+static void check_settings(struct doctor *doctor, int64_t node, const struct doctor_page *page)
+{
+    static const char SAMPLE[] = "\nquorate_setting_changed{setting=\"";
+    struct buf names = {0};
+    for (const char *at = strstr(text_on(page), SAMPLE); at != NULL; at = strstr(at, SAMPLE)) {
+        at += sizeof SAMPLE - 1;
+        buf_append_format(&names, "%s%.*s", buf_size(&names) > 0 ? ", " : "",
+                          (int)strcspn(at, "\"\n"), at);
+    }
+    if (buf_size(&names) > 0) {
+        doctor_find(doctor, node, "settings", DOCTOR_WORTH_KNOWING,
+                    "CONFIG SET has changed %.*s. It reaches only the node that gets it, and lasts "
+                    "until that restarts: send it to every node, and again after a restart",
+                    (int)buf_size(&names), (const char *)buf_bytes(&names).data);
+    }
+    buf_deinit(&names);
+}
+
 static void check_files(struct doctor *doctor, int64_t node, const struct doctor_page *page)
 {
     const double open = metric(page, "process_open_fds");
@@ -352,6 +370,7 @@ static void check_page(struct doctor *doctor,
     check_load(doctor, number, page);
     check_memory(doctor, number, page);
     check_crossing(doctor, number, page);
+    check_settings(doctor, number, page);
     check_disk(doctor, number, page);
     check_space(doctor, number, page);
     doctor_quota_check_node(doctor, number, text_on(page));

@@ -140,6 +140,11 @@ uint64_t long_entry_expired_count(const struct long_entry *run)
     return run != NULL ? notifications_expired_count(run->notifications) : 0;
 }
 
+uint64_t long_entry_expired_field_count(const struct long_entry *run)
+{
+    return run != NULL ? notifications_expired_field_count(run->notifications) : 0;
+}
+
 struct page_range long_entry_pages(const struct machine *machine,
                                    uint8_t rooms[2][STORAGE_KEY_PAGE_SIZE])
 {

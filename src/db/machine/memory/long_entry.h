@@ -31,8 +31,9 @@ int long_entry_apply(struct long_entry *run,
                      struct buf *reply);
 /* The machine whose entry is suspended, or NULL. */
 const struct machine *long_entry_machine(const struct long_entry *run);
-/* As notifications_expired_count. Accepts NULL. */
+/* As the counts of notify.h. They accept NULL. */
 uint64_t long_entry_expired_count(const struct long_entry *run);
+uint64_t long_entry_expired_field_count(const struct long_entry *run);
 
 struct page_range {
     struct bytes from;

@@ -5,6 +5,7 @@
 
 #include "base/err.h"
 #include "base/hash.h"
+#include "db/machine/notify.h"
 #include "db/old_data/field_rows.h"
 #include "db/types/hash/field_expiry.h"
 #include "db/types/work.h"
@@ -274,6 +275,7 @@ int fields_purge(struct machine *machine, struct bytes key, uint64_t limit, uint
             break;
         }
     }
+    notify_count_expired_fields(machine, *out_removed);
     (void)fields_save(&fields, &unused);
     buf_deinit(&unused);
     buf_deinit(&copy);

@@ -322,6 +322,7 @@ static const struct setting {
 };
 
 #define SETTING_COUNT (sizeof SETTINGS / sizeof SETTINGS[0])
+_Static_assert(SETTING_COUNT <= 32, "each has a bit in struct settings");
 
 static void print_setting(const struct front *front, const struct setting *setting, struct buf *out)
 {
@@ -512,7 +513,43 @@ static bool set_one(struct call *call, struct draft *draft, struct bytes name, s
     return false;
 }
 
-/* Applies all settings or none. */
+/* Applies the draft, and notes the settings whose values it changes. */
+static void apply_draft(struct front *front, const struct draft *draft)
+{
+    struct buf before[SETTING_COUNT] = {0};
+    for (size_t i = 0; i < SETTING_COUNT; i++) {
+        print_setting(front, &SETTINGS[i], &before[i]);
+    }
+    front->settings = draft->settings;
+    front->idle_timeout_ms = draft->idle_timeout_ms;
+    front->slow_log.least_us = draft->slow_us;
+    if (front->directory != NULL) {
+        front->directory->acl_log.count_max = draft->acl_log_max;
+    }
+    for (size_t i = 0; i < SETTING_COUNT; i++) {
+        struct buf after = {0};
+        print_setting(front, &SETTINGS[i], &after);
+        if (!bytes_equal(buf_bytes(&before[i]), buf_bytes(&after))) {
+            front->settings.changed |= UINT32_C(1) << i;
+        }
+        buf_deinit(&after);
+        buf_deinit(&before[i]);
+    }
+}
+
+void settings_print_metrics(const struct settings *settings, struct buf *out)
+{
+    metrics_family(out, "quorate_setting_changed", "gauge",
+                   "1 for a setting that CONFIG SET has changed on this node since its start.");
+    for (size_t i = 0; i < SETTING_COUNT; i++) {
+        if ((settings->changed >> i & 1) != 0) {
+            buf_append_format(out, "quorate_setting_changed{setting=\"%s\"} 1\n", SETTINGS[i].name);
+        }
+    }
+}
+
+/* Applies all settings or none. The reply is a plain OK, because clients compare it with that; the
+ * audit log and `quorate doctor` say that only this node has changed. */
 void answer_config_set(struct call *call)
 {
     struct front *front = call->resp->session->front;
@@ -527,12 +564,7 @@ void answer_config_set(struct call *call)
             return;
         }
     }
-    front->settings = draft.settings;
-    front->idle_timeout_ms = draft.idle_timeout_ms;
-    front->slow_log.least_us = draft.slow_us;
-    if (front->directory != NULL) {
-        front->directory->acl_log.count_max = draft.acl_log_max;
-    }
+    apply_draft(front, &draft);
     notifiers_update(front);
     resp_print_ok(call->out);
 }
@@ -548,6 +580,7 @@ void answer_config_resetstat(struct call *call)
         memset(stats, 0, sizeof *stats);
         stats->connections_before = front->next_session_id - 1;
         stats->expired_before = status.expired_keys;
+        stats->expired_fields_before = status.expired_fields;
         stats->evicted_before = eviction_stats_total(front->node->groups).evicted_keys;
         if (front->metrics->client_traffic != NULL) {
             stats->traffic_before = front->metrics->client_traffic(front->metrics->context);

@@ -110,6 +110,16 @@ static void info_clients(struct buf *out, const struct report *report)
                       subscribers, input_max, output_max);
     buf_append_format(out, "tracking_clients:%zu\r\n", tracking_counts(report->front).clients);
     buf_append_format(out, "watching_clients:%zu\r\ntotal_watched_keys:%zu\r\n", watchers, watches);
+    const struct node_status *status = &report->status;
+    buf_append_format(out,
+                      "clients_in_timeout_table:%zu\r\ntotal_blocking_keys:%zu\r\n"
+                      "total_blocking_keys_on_nokey:%zu\r\n",
+                      status->timed_waiters, status->awaited_keys, status->awaited_group_keys);
+    size_t peers = 0;
+    for (size_t i = 0; i < status->peer_count; i++) {
+        peers += status->peers[i].connected && status->peers[i].id != status->self ? 1 : 0;
+    }
+    buf_append_format(out, "cluster_connections:%zu\r\n", peers);
 }
 
 static void print_size(struct buf *out, const char *name, uint64_t bytes)
@@ -146,6 +156,9 @@ static void info_eviction(struct buf *out, const struct report *report)
         is_cache ? eviction_stats_of(node->groups, keyspace->id) : (struct eviction_stats){0};
     const uint64_t limit = report->front->settings.memory_max;
     buf_append_format(out, "used_memory_dataset:%" PRIu64 "\r\n", stats.live_bytes);
+    const uint64_t allocated = report->usage.allocated_bytes;
+    buf_append_format(out, "used_memory_dataset_perc:%.2f%%\r\n",
+                      allocated > 0 ? 100 * (double)stats.live_bytes / (double)allocated : 0);
     print_size(out, "maxmemory", limit == 0 && is_cache ? keyspace->quota : limit);
     buf_append_format(out, "maxmemory_policy:%s\r\n", eviction_policy_name(policy));
     if (is_cache) {
@@ -183,6 +196,9 @@ static void info_memory(struct buf *out, const struct report *report)
                       functions->count, functions->library_count);
     buf_append_format(out, "mem_clients_normal:%" PRIu64 "\r\n", info_client_memory(report->front));
     buf_append_format(out, "number_of_cached_scripts:%zu\r\n", resp_scripts_cached(report->front));
+    const size_t scripts_size = resp_scripts_cached_size(report->front);
+    buf_append_format(out, "used_memory_scripts_eval:%zu\r\n", scripts_size);
+    print_size(out, "used_memory_scripts", scripts_size);
     const struct preload_status preload = preload_status(report->front->node->ctx);
     /* Rounded down, so that 100 means all. */
     buf_append_format(out, "data_in_memory_perc:%.2f%%\r\npreloading:%d\r\n",
@@ -192,20 +208,51 @@ static void info_memory(struct buf *out, const struct report *report)
     info_eviction(out, report);
 }
 
-/* Except for `loading`, these values are constant: every acknowledged write is on disk, and a node
- * that cannot write its log stops. */
+/* Except for `loading` and the size of the log, these values are constant: every acknowledged write
+ * is on disk, and a node that cannot write its log stops. */
 static void info_persistence(struct buf *out, const struct report *report)
 {
     const struct node_context *ctx = report->front->node->ctx;
     buf_append_format(out, "# Persistence\r\nloading:%d\r\n",
                       restore_mark_find(node_map(ctx), node_keyspace(ctx, report->selected)) !=
                           NULL);
+    buf_append_format(out, "aof_current_size:%" PRIu64 "\r\n", report->status.wal.disk_bytes);
     buf_append_text(out, "aof_enabled:1\r\nasync_loading:0\r\n"
                          "rdb_bgsave_in_progress:0\r\naof_rewrite_in_progress:0\r\n");
     buf_append_format(out, "rdb_changes_since_last_save:0\r\nrdb_last_save_time:%" PRIu64 "\r\n",
                       front_wall_ms(report->front) / 1000);
     buf_append_text(out, "rdb_last_bgsave_status:ok\r\naof_rewrite_scheduled:0\r\n"
                          "aof_last_bgrewrite_status:ok\r\naof_last_write_status:ok\r\n");
+}
+
+static void print_traffic(struct buf *out, const struct report *report)
+{
+    const struct command_stats *stats = report->stats;
+    const struct client_traffic *now = &report->traffic;
+    const struct client_traffic *before = &stats->traffic_before;
+    const uint64_t turns_per_second = stats->turn_rate.per_second;
+    const struct {
+        const char *name;
+        uint64_t value;
+    } fields[] = {
+        {"total_net_input_bytes", now->input_bytes - before->input_bytes},
+        {"total_net_output_bytes", now->output_bytes - before->output_bytes},
+        {"total_reads_processed", now->reads - before->reads},
+        {"total_writes_processed", now->writes - before->writes},
+        {"rejected_connections", now->refused - before->refused},
+        {"evicted_clients", now->evicted - before->evicted},
+        {"client_output_buffer_limit_disconnections", now->slow_readers - before->slow_readers},
+        {"client_query_buffer_limit_disconnections", now->overruns - before->overruns},
+        {"eventloop_cycles", now->turns - before->turns},
+        {"eventloop_duration_sum", now->turns_us - before->turns_us},
+        {"eventloop_duration_cmd_sum", now->applies_us - before->applies_us},
+        {"instantaneous_eventloop_cycles_per_sec", turns_per_second},
+        {"instantaneous_eventloop_duration_usec",
+         turns_per_second > 0 ? stats->turn_us_rate.per_second / turns_per_second : 0},
+    };
+    for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++) {
+        buf_append_format(out, "%s:%" PRIu64 "\r\n", fields[i].name, fields[i].value);
+    }
 }
 
 static void info_stats(struct buf *out, const struct report *report)
@@ -221,6 +268,8 @@ static void info_stats(struct buf *out, const struct report *report)
                       report->status.expired_keys - report->stats->expired_before,
                       eviction_stats_total(report->front->node->groups).evicted_keys -
                           report->stats->evicted_before);
+    buf_append_format(out, "expired_subkeys:%" PRIu64 "\r\n",
+                      report->status.expired_fields - report->stats->expired_fields_before);
     buf_append_format(
         out, "pubsub_channels:%zu\r\npubsub_patterns:%zu\r\npubsubshard_channels:%zu\r\n",
         channels_count(report->front, TOPIC_CHANNEL), channels_count(report->front, TOPIC_PATTERN),
@@ -232,12 +281,7 @@ static void info_stats(struct buf *out, const struct report *report)
                       "instantaneous_ops_per_sec:%" PRIu64 "\r\nkeyspace_hits:%" PRIu64
                       "\r\nkeyspace_misses:%" PRIu64 "\r\n",
                       report->stats->rate.per_second, report->stats->hits, report->stats->misses);
-    buf_append_format(out,
-                      "total_net_input_bytes:%" PRIu64 "\r\ntotal_net_output_bytes:%" PRIu64
-                      "\r\nrejected_connections:%" PRIu64 "\r\n",
-                      report->traffic.input_bytes - report->stats->traffic_before.input_bytes,
-                      report->traffic.output_bytes - report->stats->traffic_before.output_bytes,
-                      report->traffic.refused - report->stats->traffic_before.refused);
+    print_traffic(out, report);
     const struct tracking_counts tracked = tracking_counts(report->front);
     buf_append_format(out,
                       "tracking_total_keys:%zu\r\ntracking_total_items:%zu\r\n"

@@ -9,14 +9,12 @@ static const struct {
     {"SERVER",
      "monotonic_clock:POSIX atomicvar_api:c11-builtin gcc_version:0.0.0 process_supervised:no "
      "hz:10 configured_hz:10 lru_clock:0 executable:quorate config_file: "},
-    {"CLIENTS", "cluster_connections:0 clients_in_timeout_table:0 total_blocking_keys:0 "
-                "total_blocking_keys_on_nokey:0 "},
     {"MEMORY",
      "used_memory_overhead:0 used_memory_startup:0 "
-     "used_memory_dataset_perc:0.00% allocator_active:0 allocator_muzzy:0 used_memory_lua:0 "
-     "used_memory_vm_eval:0 used_memory_lua_human:0B used_memory_scripts_eval:0 "
+     "allocator_active:0 allocator_muzzy:0 used_memory_lua:0 "
+     "used_memory_vm_eval:0 used_memory_lua_human:0B "
      "used_memory_vm_functions:0 used_memory_vm_total:0 used_memory_vm_total_human:0B "
-     "used_memory_functions:0 used_memory_scripts:0 used_memory_scripts_human:0B "
+     "used_memory_functions:0 "
      "allocator_frag_ratio:1.00 allocator_frag_bytes:0 allocator_rss_ratio:1.00 "
      "allocator_rss_bytes:0 rss_overhead_ratio:1.00 rss_overhead_bytes:0 "
      "mem_not_counted_for_evict:0 mem_replication_backlog:0 mem_total_replication_buffers:0 "
@@ -30,22 +28,19 @@ static const struct {
      "rdb_last_load_keys_expired:0 rdb_last_load_keys_loaded:0 aof_last_rewrite_time_sec:-1 "
      "aof_current_rewrite_time_sec:-1 aof_rewrites:0 aof_rewrites_consecutive_failures:0 "
      "aof_last_cow_size:0 module_fork_in_progress:0 module_fork_last_cow_size:0 "
-     "aof_current_size:0 aof_base_size:0 aof_pending_rewrite:0 aof_buffer_length:0 "
+     "aof_base_size:0 aof_pending_rewrite:0 aof_buffer_length:0 "
      "aof_pending_bio_fsync:0 aof_delayed_fsync:0 "},
     {"STATS",
      "total_net_repl_input_bytes:0 total_net_repl_output_bytes:0 "
-     "instantaneous_input_repl_kbps:0.00 instantaneous_output_repl_kbps:0.00 expired_subkeys:0 "
+     "instantaneous_input_repl_kbps:0.00 instantaneous_output_repl_kbps:0.00 "
      "expired_stale_perc:0.00 expired_time_cap_reached_count:0 expire_cycle_cpu_milliseconds:0 "
-     "evicted_clients:0 evicted_scripts:0 total_eviction_exceeded_time:0 "
+     "evicted_scripts:0 total_eviction_exceeded_time:0 "
      "current_eviction_exceeded_time:0 migrate_cached_sockets:0 slave_expires_tracked_keys:0 "
      "active_defrag_hits:0 active_defrag_misses:0 active_defrag_key_hits:0 "
      "active_defrag_key_misses:0 total_active_defrag_time:0 current_active_defrag_time:0 "
-     "unexpected_error_replies:0 dump_payload_sanitizations:0 total_reads_processed:0 "
-     "total_writes_processed:0 io_threaded_reads_processed:0 io_threaded_writes_processed:0 "
-     "client_query_buffer_limit_disconnections:0 client_output_buffer_limit_disconnections:0 "
-     "reply_buffer_shrinks:0 reply_buffer_expands:0 eventloop_cycles:0 "
-     "eventloop_duration_sum:0 eventloop_duration_cmd_sum:0 "
-     "instantaneous_eventloop_cycles_per_sec:0 instantaneous_eventloop_duration_usec:0 "},
+     "unexpected_error_replies:0 dump_payload_sanitizations:0 "
+     "io_threaded_reads_processed:0 io_threaded_writes_processed:0 "
+     "reply_buffer_shrinks:0 reply_buffer_expands:0 "},
     {"REPLICATION", "master_replid2:0000000000000000000000000000000000000000 second_repl_offset:-1 "
                     "repl_backlog_size:0 repl_backlog_first_byte_offset:0 repl_backlog_histlen:0 "},
     {"CPU", "used_cpu_sys_children:0.000000 used_cpu_user_children:0.000000 "},

@@ -358,6 +358,11 @@ size_t resp_scripts_cached(const struct front *front)
     return front->scripts != NULL ? front->scripts->bodies.count : 0;
 }
 
+size_t resp_scripts_cached_size(const struct front *front)
+{
+    return front->scripts != NULL ? front->scripts->bodies.bytes : 0;
+}
+
 /* ---- replies ---- */
 
 static void reply_help(struct buf *out)

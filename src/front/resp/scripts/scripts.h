@@ -20,8 +20,9 @@ bool resp_scripts_hold(struct call *call);
 /* Frees the state of the current script command. Call after a command was served, and when the
  * session ends. */
 void resp_scripts_release(struct resp_session *resp);
-/* The number of scripts in the front end's cache. */
+/* The number of scripts in the front end's cache, and their bytes. */
 size_t resp_scripts_cached(const struct front *front);
+size_t resp_scripts_cached_size(const struct front *front);
 
 /* Call for a command that is not held. Returns true if the command is finished, with its reply
  * appended to `out`. Returns false for a script that still has to be run, and for any other

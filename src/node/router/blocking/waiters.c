@@ -82,8 +82,20 @@ static void detach_waiter(struct waiter *waiter)
     request_move(waiter->request, REQUEST_DONE);
 }
 
+/* `sign` is 1 for a new waiter, and -1 for one that ends. */
+static void count_waiter(const struct waiter *waiter, int sign)
+{
+    struct waits *waits = waits_of(waiter->router);
+    const struct blocking *blocking = &waiter->blocking;
+    const size_t keys = (size_t)sign * blocking->key_count;
+    waits->timed_count += blocking->timeout_ms > 0 ? (size_t)sign : 0;
+    waits->key_count += keys;
+    waits->group_key_count += wait_is_for_group(blocking->condition.a) ? keys : 0;
+}
+
 static void waiter_free(struct waiter *waiter)
 {
+    count_waiter(waiter, -1);
     blocking_deinit(&waiter->blocking);
     buf_deinit(&waiter->last_reply);
     buf_deinit(&waiter->missed);
@@ -506,6 +518,7 @@ void blocking_submit(struct router *router, struct node_request *request)
     const bool fits = blocking_init(&waiter->blocking, &request->request);
     router->ctx->now_ms = router->ctx->env->monotonic_ms(router->ctx->env->context);
     waiter->router = router;
+    count_waiter(waiter, 1);
     waiter->request = request;
     waiter->id = ++waits->last_id;
     waiter->timer.rank = waiter->id;

@@ -24,6 +24,11 @@ struct waits {
     struct timer_heap timers;
     size_t memory;    /* Bytes of all waiters. */
     uint64_t last_id; /* The last number used as an id, an epoch or a timer's rank. */
+    /* For struct node_status: the waiters with a timeout, the keys of all waiters, and those keys
+     * that XREADGROUP waits for. */
+    size_t timed_count;
+    size_t key_count;
+    size_t group_key_count;
 
     /* As a leader. */
     struct hash_table sessions; /* By group and node. */
