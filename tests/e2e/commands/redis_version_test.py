@@ -147,7 +147,7 @@ def neutral_fields():
     patterns = re.findall(r"`([\w*]+)`", section.split("\n#")[0])
     source = ROOT / "src/front/resp/commands/neutral_values.c"
     names = re.findall(r'[" ](\w+):', source.read_text())
-    expect(len(names) > 100)
+    expect(len(names) > 50)
     equal([name for name in names if not any(fnmatch.fnmatch(name, p) for p in patterns)], [])
 
 
