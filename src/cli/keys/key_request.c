@@ -89,14 +89,13 @@ static enum outcome try_while_safe(struct key_request *request)
     }
 }
 
-void key_request_begin(struct key_request *request, bool is_write, ...)
+void key_request_begin(struct key_request *request, bool is_write, const char *name, ...)
 {
     request->count = 0;
     request->is_write = is_write;
     va_list words;
-    va_start(words, is_write);
-    for (const char *word = va_arg(words, const char *); word != NULL;
-         word = va_arg(words, const char *)) {
+    va_start(words, name);
+    for (const char *word = name; word != NULL; word = va_arg(words, const char *)) {
         key_request_add(request, bytes_of_text(word));
     }
     va_end(words);

@@ -36,7 +36,8 @@ struct key_request {
 };
 
 /* Replaces the request's words with those up to the first NULL. */
-void key_request_begin(struct key_request *request, bool is_write, ...) __attribute__((sentinel));
+void key_request_begin(struct key_request *request, bool is_write, const char *name, ...)
+    __attribute__((sentinel));
 void key_request_add(struct key_request *request, struct bytes word);
 /* Appends the encoded request, with its level and id. */
 void key_request_encode(const struct key_request *request, struct buf *out);

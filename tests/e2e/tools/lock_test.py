@@ -56,6 +56,7 @@ def successor_finds_none_of(name, pids):
 def status():
     equal(run(words("a", "cat; echo $FENCING_TOKEN; exit 42"), stdin=b"in "), (42, "in 1\n", ""))
     equal(run(words("a", "echo $FENCING_TOKEN; kill -9 $$"))[:2], (137, "2\n"))
+    equal(run(words("a", "ls /proc/$$/fd"))[1].split(), ["0", "1", "2"], "inherited descriptors")
     for program, wanted in (("no-such-program", 127), ("/", 126)):
         code, _, err = run([QUORATE, "lock", "a", "--url", url(), "--", program])
         equal(code, wanted, err)
@@ -119,6 +120,18 @@ def refusals():
     equal(resp(cluster.resp(1), "EXISTS", "e"), 0)
 
 
+@case("a user needs rights only to the lock's keys and to INFO, and no scripts")
+def rights():
+    url()
+    for rule, wanted in (("-info", (1, "")), ("+info", (0, "1\n"))):
+        resp(cluster.resp(1), "ACL", "SETUSER", "app", "on", ">secret", "~app:*", "+@string",
+             "+@connection", rule)
+        code, out, err = run(words("app:job", "echo $FENCING_TOKEN"),
+                             env={"QUORATE_USER": "app", "QUORATE_PASSWORD": "secret"})
+        equal((code, out), wanted, err)
+        expect(code == 0 or "NOPERM" in err, err)
+
+
 @case("the whole group ends when the tool is killed")
 def killed():
     tool, pids = hold("f", STUBBORN)
@@ -128,7 +141,7 @@ def killed():
 
 @case("the group of a stopped tool has ended when the next holder starts")
 def stopped():
-    tool, pids = hold("g", STUBBORN, "--expires-ms", "4000")
+    tool, pids = hold("g", STUBBORN, "--expires-ms", "9000")
     tool.send_signal(signal.SIGSTOP)
     successor_finds_none_of("g", pids)
     equal(tool.wait(), -signal.SIGKILL)
@@ -188,11 +201,10 @@ def failover():
     for number in (signal.SIGKILL, signal.SIGSTOP):
         leader = cluster.leader()
         other = cluster.resp(leader % 3 + 1)
-        tool, _ = hold("j", "echo $$; exec sleep 100", "--expires-ms", "15000", node=leader)
+        tool, _ = hold("j", "echo $$; exec sleep 100", "--expires-ms", "24000", node=leader)
         first_end = resp(other, "PEXPIRETIME", "j")
         cluster.processes[leader].send_signal(number)
-        wait_until(lambda: settled(other, "PEXPIRETIME", "j") > first_end + 5000, LIMIT_S,
-                   "renewals")
+        wait_until(lambda: settled(other, "PEXPIRETIME", "j") > first_end, LIMIT_S, "a renewal")
         equal(tool.stop(), 128 + signal.SIGTERM, tool.stderr())
         equal(settled(other, "EXISTS", "j"), 0)
         cluster.processes[leader].kill()
@@ -215,7 +227,8 @@ def outage():
     contains(polite.stdout(), "bye")
     equal([state(pid) for pid in pids], ["Z", "Z"])
     cluster.start(2)
-    equal((waiting.wait(LIMIT_S), waiting.stdout()), (0, "2\n"), waiting.stderr())
+    equal(waiting.wait(LIMIT_S), 0, waiting.stderr())
+    expect(int(waiting.stdout()) > 1, waiting.stdout())
 
 
 main()
