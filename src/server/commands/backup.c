@@ -63,6 +63,8 @@ static const struct option_spec restore_specs[] = {
      NULL},
     {"as", OPTION_TEXT, false, "", "name for the restored keyspace (default: as in the backup)", 0,
      0, NULL},
+    {"prefix", OPTION_TEXT, false, "", "with --as: restore only the keys that begin with this", 0,
+     0, NULL},
     {"in-place", OPTION_SWITCH, false, "false",
      "let --keyspace fill keyspace 0, which cannot be hidden: its clients must be stopped", 0, 0,
      NULL},
@@ -215,6 +217,9 @@ static const char *check_restore(const struct restore_request *request, bool is_
     if (request->is_in_place && request->keyspace == NULL && request->name == NULL) {
         return "--in-place needs --keyspace";
     }
+    if (request->prefix != NULL && (request->name == NULL || request->verify_only)) {
+        return "--prefix needs --as, and does not go with --verify-only";
+    }
     return NULL;
 }
 
@@ -295,6 +300,7 @@ static enum cli_exit run_restore(const struct options *options, const struct clu
         .rf = options_text(options, "rf"),
         .keyspace = options_text_or_null(options, "keyspace"),
         .name = options_text_or_null(options, "as"),
+        .prefix = options_text_or_null(options, "prefix"),
         .is_in_place = options_switch(options, "in-place"),
         .shifts_deadlines = options_switch(options, "shift-deadlines"),
         .allows_unfinished_import = options_switch(options, "allow-unfinished-import"),

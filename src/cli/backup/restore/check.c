@@ -39,7 +39,8 @@ static bool sum_backup(const struct restore *restore,
         struct shard_chain chain;
         struct stored_shard shard = {.restore = restore, .data = json_array_get(data, i)};
         manifest_get_chain(shard.data, &chain);
-        if (restore->writer.expiring + restore->writer.skipped == 0) {
+        if (restore->writer.expiring + restore->writer.skipped == 0 &&
+            restore->request->prefix == NULL) {
             sums->keys += chain.keys; /* Nothing expires, so the manifest's totals apply. */
             sums->digest += chain.digest;
         } else if (live_sums_add(sums, read_stored_shard, &shard) != Q_OK) {

@@ -185,6 +185,22 @@ static bool run_pass(struct restore *restore,
     return is_done;
 }
 
+struct prefix_filter {
+    struct bytes prefix;
+    bool is_wanted; /* The key that is being read has the prefix. */
+    record_visit_fn visit;
+    void *context;
+};
+
+static int filter_record(void *context, const struct record *record)
+{
+    struct prefix_filter *filter = context;
+    if (record->kind != RECORD_ELEMENT) {
+        filter->is_wanted = bytes_has_prefix(record->key, filter->prefix);
+    }
+    return filter->is_wanted ? filter->visit(filter->context, record) : Q_OK;
+}
+
 int restore_read(const struct restore *restore,
                  const json_t *data,
                  record_visit_fn visit,
@@ -192,6 +208,12 @@ int restore_read(const struct restore *restore,
                  char error[OBJECT_ERROR_SIZE])
 {
     void *source = (void *)(uintptr_t)restore;
+    struct prefix_filter filter = {.visit = visit, .context = context};
+    if (restore->request->prefix != NULL) {
+        filter.prefix = bytes_of_text(restore->request->prefix);
+        visit = filter_record;
+        context = &filter;
+    }
     if (restore->shift_ms == 0) {
         return read_counted(source, data, visit, context, error, OBJECT_ERROR_SIZE);
     }
@@ -214,10 +236,10 @@ static void select_keyspace(struct restore *restore, const json_t *keyspace, uin
 }
 
 /* Restores the keyspace's import record, from which `quorate export` knows whether it may overwrite
- * the import's source with this keyspace. */
+ * the import's source with this keyspace. A part of a keyspace is no such copy. */
 static int restore_import_state(struct restore *restore, const json_t *import)
 {
-    if (import == NULL) {
+    if (import == NULL || restore->request->prefix != NULL) {
         return Q_OK;
     }
     char scratch[24];

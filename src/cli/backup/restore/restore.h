@@ -28,6 +28,7 @@ struct restore_request {
     const char *rf;       /* Replicas, a number or "all"; empty = as in the backup. */
     const char *keyspace; /* Name or number in the backup; NULL = all, unless `name` is set. */
     const char *name;     /* The restored keyspace's new name; NULL = its own. */
+    const char *prefix;   /* With `name`: only the keys that begin with it; NULL = all. */
     bool is_in_place;     /* A single keyspace may be restored into keyspace 0. */
     bool skips_users;
     bool only_users;

@@ -62,9 +62,13 @@ bool restore_single_choose(struct restore *restore)
     (void)snprintf(restore->name, sizeof restore->name, "%s",
                    request->name != NULL ? request->name : own);
     restore->number = json_is_integer(number) ? json_integer_value(number) : -1;
-    /* Mix both names into the id, so that the temporary name identifies exactly this restore. */
+    /* Mix the names and the prefix into the id, so that the temporary name identifies exactly this
+     * restore. */
     restore->id = hash_bytes_seeded(bytes_of_text(own), restore->id);
     restore->id = hash_bytes_seeded(bytes_of_text(restore->name), restore->id);
+    if (request->prefix != NULL) {
+        restore->id = hash_bytes_seeded(bytes_of_text(request->prefix), restore->id);
+    }
     (void)json_object_set_new(restore->manifest, "keyspaces",
                               json_pack("[o]", json_deep_copy(keyspace)));
     return true;
