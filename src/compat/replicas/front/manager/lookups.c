@@ -34,7 +34,8 @@ static void take_holding(struct replicas *replicas,
                          struct lookup *lookup)
 {
     struct holding *holding = &lookup->holding;
-    if (!read_holding(replicas, lookup->key, connection, holding)) {
+    if (!read_holding(replicas, lookup->key, connection, holding) && !lookup->has_new_view) {
+        lookup->has_new_view = true;
         struct replicas_view view;
         replicas_view_init(&view, replicas); /* Learns the numbers of new members. */
         replicas_view_deinit(&view);
@@ -123,6 +124,7 @@ void lookups_ask(struct replicas *replicas, size_t place, struct lookup *lookups
     buf_deinit(&commands);
     bool has_first = true;
     for (size_t i = 0; i < count && connection != NULL; i++) {
+        lookups[i].has_new_view = i > 0 && lookups[i - 1].has_new_view;
         if (!lookup_receive(replicas, connection, &lookups[i], has_first)) {
             replicas_disconnect(replicas, connection);
             connection = NULL;

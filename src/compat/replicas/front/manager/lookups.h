@@ -38,6 +38,7 @@ struct lookup {
     struct bytes key;  /* Borrowed. */
     struct buf *value; /* Borrowed; needed with WANTS_VALUE. Empty unless `found` is FOUND_DONE. */
     unsigned wants;    /* Bits of enum lookup_wants. */
+    bool has_new_view; /* The cluster map has been fetched; once is enough for a batch. */
     /* Results. */
     struct holding holding;
     enum found found;

@@ -109,6 +109,13 @@ static bool needs_placeholders(const struct replicas *replicas)
     return false;
 }
 
+static void drop_connections(struct replicas *replicas, struct replicas_node *node)
+{
+    while (node->kept_count > 0) {
+        replicas_disconnect(replicas, node->kept[--node->kept_count]);
+    }
+}
+
 void replicas_look_after(struct replicas *replicas)
 {
     replicas_lock(replicas, REPLICAS_LOCK_STATE);
@@ -130,19 +137,13 @@ void replicas_look_after(struct replicas *replicas)
             node->restart_at_ms = now_ms + PLACEHOLDER_DELAY_MS;
         }
         if (node->is_running && reap(replicas, i, false)) {
+            drop_connections(replicas, node); /* A write on one would end in doubt. */
             node->restart_at_ms = replicas->env.plan_restart(replicas->env.context, i);
         } else if (!node->is_running && is_to_run && now_ms >= node->restart_at_ms) {
             start(replicas, i);
         }
     }
     replicas_unlock(replicas, REPLICAS_LOCK_STATE);
-}
-
-static void drop_connections(struct replicas *replicas, struct replicas_node *node)
-{
-    while (node->kept_count > 0) {
-        replicas_disconnect(replicas, node->kept[--node->kept_count]);
-    }
 }
 
 void replicas_kill(struct replicas *replicas, size_t place)
