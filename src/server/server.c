@@ -333,14 +333,21 @@ static void open_users(struct server *server)
  * once the cluster has formed, and need not follow later changes of its members. */
 static void compare_list(const struct server *server)
 {
+    const struct node *node = server->node;
+    const struct node_options *options = &server->config.node;
     struct cluster_address nonmember;
-    if (node_ignored_list(server->node->control, &nonmember) == IGNORED_LIST_OWN) {
-        log_event(LOG_WARN, "cluster_list_ignored", "members=%zu listed=%zu reason=\"%s\"",
-                  cluster_count_processes(node_map(server->node->ctx), NULL),
-                  server->config.node.address_count,
-                  "the data directory belongs to a cluster with other members; they are changed "
-                  "with quorate member");
+    if (node_ignored_list(node->control, &nonmember) != IGNORED_LIST_OWN) {
+        return;
     }
+    const size_t members = cluster_count_processes(node_map(node->ctx), NULL);
+    if (members > 1 &&
+        strcmp(node_address(node->links, node_self(node->ctx)), options->self) != 0) {
+        return; /* A node that has moved uses its list to find the others. */
+    }
+    log_event(LOG_WARN, "cluster_list_ignored", "members=%zu listed=%zu reason=\"%s\"", members,
+              options->address_count,
+              "the data directory belongs to a cluster with other members; they are changed "
+              "with quorate member");
 }
 
 static int open_engines(struct server *server, uint64_t hash_seed, char *error, size_t error_size)
