@@ -153,6 +153,15 @@ static bool check_directory(struct setup *setup)
             return false;
         }
     }
+    /* Clients would accept a second cluster that has the same CA and password. */
+    if (!options_switch(options, "add") && !options_switch(options, "force") &&
+        exists(path_of(setup, "hosts", "", ""))) {
+        (void)snprintf(setup->error, sizeof setup->error,
+                       "%s/hosts has a cluster's hosts already: --add adds to that cluster, and "
+                       "--force writes the files of a new one",
+                       setup->directory);
+        return false;
+    }
     return true;
 }
 

@@ -54,6 +54,7 @@ def keeps():
     edited = contents(directory)
     contains(quorate(directory, "configure", "db2", "db1", code=1),
              "hosts/db1 exists; --force replaces it")
+    contains(quorate(directory, "configure", "db2", code=1), "--add adds to that cluster")
     equal(contents(directory), edited)
     quorate(directory, "configure", "db1", "--force")
     equal(contents(directory), before)
