@@ -49,6 +49,7 @@ struct round {
     uint64_t alone_until_ms;
     bool is_begun;     /* False while waiting for a newer map or for a timestamp. */
     bool is_going_on;  /* advance_round is running, and will handle immediate answers. */
+    bool has_waited;   /* The client's token may have grown since `token` was copied from it. */
     bool awaits_turn;  /* It waits for an earlier request of its connection. */
     bool is_streamed;  /* Writes: durable here, and the stream was sent early. */
     bool has_replaced; /* Writes: the key had a value. */

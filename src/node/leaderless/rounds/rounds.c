@@ -99,7 +99,7 @@ bool round_has_turn(struct round *round, bool *out_is_over)
     *out_is_over = turn == TURN_IS_LOST;
     if (turn == TURN_IS_LOST) {
         round_reroute(round);
-    } else if (turn == TURN_HAS_COME && request->order.overlaps) {
+    } else if (turn == TURN_HAS_COME && request->order.overlaps && round->has_waited) {
         token_merge(&round->token, request->token);
     }
     return turn == TURN_HAS_COME;
@@ -408,6 +408,7 @@ static void advance_round(struct round *round)
     const bool is_over = take_step(round);
     if (!is_over) {
         round->is_going_on = false;
+        round->has_waited = true;
     }
 }
 
