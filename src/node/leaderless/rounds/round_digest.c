@@ -94,6 +94,9 @@ static bool begin(struct round *round)
         (replica->life.sealed != 0 && round->level >= LEADERLESS_QUORUM)) {
         return false;
     }
+    if (round->request->seen != NULL) {
+        return false; /* The caller needs the peers' version vectors, which verdicts lack. */
+    }
     const struct holders holders = round_holders_to_ask(round);
     leaderless_replica_beat(replica);
     if (!choose_peers(round, &holders) || !covers_token(round, replica, &holders)) {
@@ -109,10 +112,10 @@ static bool begin(struct round *round)
     if (stored_read(&replica->machine, round->key, &stored) != Q_OK) {
         return false; /* The full read meets the error again, and reports it. */
     }
-    const bool is_taken = take_version(round, &stored.record);
+    round->has_tried_digest = take_version(round, &stored.record);
     stored_release(&replica->machine, &stored);
     round->digest_stage = read->awaited_count > 0 ? DIGEST_ASKING : DIGEST_CONFIRMED;
-    return is_taken;
+    return round->has_tried_digest;
 }
 
 bool round_advance_digest(struct round *round)

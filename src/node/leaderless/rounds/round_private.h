@@ -76,6 +76,7 @@ struct round {
     /* Newest record from each of read->places, or NULL. A digest read has the local one first. */
     struct payload *answers[REPLICAS_MAX];
     enum digest_stage digest_stage;
+    bool has_tried_digest;   /* The digest read has begun, whatever became of it. */
     bool is_digest_late;     /* A peer has not answered the digest in time. */
     struct read_round *read; /* Owned. State of a full read; NULL until one begins. */
     /* `digest` is for reads, and `past` is a write's query phase. They come last because they are

@@ -388,9 +388,8 @@ static bool take_step(struct round *round)
     if (round->is_write) {
         return round_advance_write(round);
     }
-    const bool is_under_way = round->is_begun || round->digest_stage == DIGEST_ASKING ||
-                              round->digest_stage == DIGEST_CONFIRMED;
-    if (!is_under_way && holds_too_much(round->shards)) {
+    /* A read that is under way goes on, because the reads that hold the memory may wait for it. */
+    if (!round->is_begun && !round->has_tried_digest && holds_too_much(round->shards)) {
         return false;
     }
     if (round->digest_stage != DIGEST_GIVEN_UP && round_advance_digest(round)) {

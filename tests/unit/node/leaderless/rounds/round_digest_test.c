@@ -4,6 +4,7 @@
 #include "db/machine/versions.h"
 #include "harness/loose_world.h"
 #include "harness/node_inside.h"
+#include "node/control/backup/backup_snapshot.h"
 #include "node/leaderless/private.h"
 
 #define READS          20
@@ -185,5 +186,57 @@ TEST(a_replica_with_a_cut_log_confirms_no_digest)
     give_only(3, "k", "newer");
     groups_leaderless(loose_node(2)->groups, loose_shard())->life.is_cut = true;
     EXPECT(loose_holds(1, LEVEL_QUORUM, "k", "newer"));
+    loose_close();
+}
+
+TEST(a_read_whose_digest_differs_goes_on_although_the_reads_behind_it_hold_the_memory)
+{
+    static char large[64 * 1024];
+    static struct answer answers[READS];
+    struct pipeline pipeline = {0};
+    struct token token = {0};
+    memset(large, 'v', sizeof large - 1);
+    open_cluster(CLUSTER_VERSION_MAX);
+    loose_set(1, LEVEL_ALL, "large", large);
+    loose_settle();
+    give_only(2, "k", "newer");
+    loose_node(1)->ctx->shared.memory.limit = sizeof large * 8 * (READS / 2);
+    for (size_t i = 0; i < READS; i++) {
+        answers[i].request.pipeline = &pipeline;
+        answers[i].request.token = &token;
+        begin_get(&answers[i], LEVEL_ALL, i == 0 ? "k" : "large", 3000);
+    }
+    for (size_t i = 0; i < READS; i++) {
+        answer_wait(&world, &answers[i]);
+        EXPECT(bytes_equal(answers[i].item.bytes, bytes_of_text(i == 0 ? "newer" : large)));
+        answer_deinit(&answers[i]);
+    }
+    pipeline_deinit(&pipeline);
+    loose_close();
+}
+
+/* Records whether the replica had the key "late" when its snapshot was taken. */
+static void on_opened(struct backup_opening *opening)
+{
+    struct leaderless_replica *replica = groups_leaderless(loose_node(1)->groups, loose_shard());
+    struct stored_version stored;
+    REQUIRE(stored_read(&replica->machine, bytes_of_text("late"), &stored) == Q_OK);
+    *(bool *)opening->owner = version_exists(&stored.record.version);
+    stored_release(&replica->machine, &stored);
+}
+
+TEST(a_backup_from_a_replica_that_lags_has_the_acknowledged_writes)
+{
+    open_cluster(CLUSTER_VERSION_MAX);
+    loose_cut_off(1, true);
+    loose_set(2, LEVEL_QUORUM, "late", "acknowledged");
+    root_run_for(&world, 10);
+    loose_cut_off(1, false);
+    bool has_key = false;
+    struct backup_opening opening = {.group = loose_shard(), .done = on_opened, .owner = &has_key};
+    node_backup_open(loose_node(1)->control, &opening);
+    root_run_for(&world, 5000);
+    REQUIRE(opening.control == NULL && opening.result == Q_OK);
+    EXPECT(has_key);
     loose_close();
 }
