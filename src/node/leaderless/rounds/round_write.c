@@ -165,10 +165,13 @@ static bool begin_write(struct round *round,
 
 /* Sends a CONFIRM request. A joining replica gets no stream of writes, so its request carries the
  * record, which was last sent at `sent_ms`. So does that of a write that spreads, which cannot wait
- * for a stream that is behind. */
+ * for a stream that is behind, unless it is a CRDT delta: merged out of order, that would make the
+ * value claim the origin's earlier writes. */
 static void ask_to_confirm(struct round *round, const struct holder *holder, uint64_t sent_ms)
 {
-    const bool sends_record = !holder->is_now || (round->copy.spreads && holder->is_live);
+    const bool sends_record =
+        !holder->is_now || (round->copy.spreads && holder->is_live &&
+                            !leaderless_record_merges(payload_bytes(round->record)));
     if (sends_record) {
         if (!resend_admit(round->shards->links, holder->node, sent_ms, round->record->size)) {
             return;

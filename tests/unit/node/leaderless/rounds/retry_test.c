@@ -310,6 +310,31 @@ TEST(a_write_that_spreads_waits_only_briefly_for_a_silent_replica)
     close_cluster();
 }
 
+#define MEMBER "the member under test"
+
+/* Keeps the last replica's stream behind, from the first write that names MEMBER. */
+static enum world_verdict withhold_member(struct world *of, const struct world_message *sent)
+{
+    (void)of;
+    const bool names_member = memmem(sent->body, sent->size, MEMBER, sizeof MEMBER - 1) != NULL;
+    return names_member && sent->to == replicas[2] ? WORLD_DROP : WORLD_PASS;
+}
+
+TEST(a_deletion_that_spreads_does_not_hide_a_removal_that_a_replica_lacks)
+{
+    static const struct retry_policy SPREADS = {.spreads = true};
+    open_cluster();
+    REQUIRE(loose_run(replicas[0], OP_DEL, LEVEL_ALL, "k", NULL)->integer == 1);
+    REQUIRE(loose_run(replicas[0], OP_SADD, LEVEL_ALL, "k", MEMBER)->integer == 1);
+    world.judge = withhold_member;
+    REQUIRE(loose_run(replicas[0], OP_SREM, LEVEL_QUORUM, "k", MEMBER)->integer == 1);
+    begin(OP_DEL, LEVEL_CAUSAL, &SPREADS);
+    REQUIRE(await_reply() <= 1001 && client.item.kind == REPLY_INTEGER);
+    world.judge = NULL;
+    EXPECT(loose_holds(replicas[2], LEVEL_QUORUM, "k", NULL));
+    close_cluster();
+}
+
 /* Runs a write of another client at the replica, and returns its dot. */
 static struct dot set_with_token(node_id at, const char *key, struct token *its)
 {
