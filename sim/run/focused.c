@@ -7,8 +7,8 @@
 #include "sim/world/draw.h"
 #include "sim/world/world.h"
 
-/* Most such runs write only strings. Once a shard has one CRDT value, its strings are written as
- * CRDTs too, and then hints and the code for plain versions go unused. */
+/* Most such runs write only strings. A write that replaces a CRDT value is a CRDT too, and then
+ * hints and the code for plain versions go unused. */
 static void draw_causal_clients(struct sim_options *out, struct prng *prng, uint32_t count)
 {
     out->rover_count = count;

@@ -56,7 +56,7 @@ static void set_expiring(node_id at, const char *key, int64_t ms)
                 .op = OP_SET, .flags = REQUEST_EXPIRES, .a = ms, .args = args, .arg_count = 2});
 }
 
-/* Once a shard has a CRDT value, its strings are written as CRDTs too. */
+/* With `has_crdts` the strings are CRDT values too, because each has replaced a set. */
 static void begin(bool has_crdts)
 {
     loose_open_tweaked(4, 2, tweak);
@@ -65,6 +65,11 @@ static void begin(bool has_crdts)
     leaver = shard->replicas.nodes[0];
     other = shard->replicas.nodes[1];
     world.places[leaver].may_fail = true;
+    static const char *const KEYS[] = {"k", "dropped", "replaced", "deleted", "expiring"};
+    for (size_t i = 0; has_crdts && i < sizeof KEYS / sizeof KEYS[0]; i++) {
+        REQUIRE(run_integer(other, OP_SADD, KEYS[i], "member") == 1);
+        loose_set(other, LEVEL_ALL, KEYS[i], "shared");
+    }
     loose_set(other, LEVEL_ALL, "k", "shared");
     loose_set(other, LEVEL_ALL, "dropped", "shared");
     if (has_crdts) {

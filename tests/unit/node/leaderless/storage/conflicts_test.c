@@ -43,13 +43,13 @@ TEST(what_loses_against_a_write_it_did_not_know_of_is_remembered)
     loose_close();
 }
 
-/* In such a shard every SET and DEL is stored as a merged value. */
-TEST(a_shard_with_a_set_lists_lost_strings_too_but_no_additions)
+/* A string that replaces a set is stored as a merged value. */
+TEST(a_key_that_was_a_set_lists_lost_strings_too_but_no_additions)
 {
     loose_open(3, 3, 1);
     loose_cut_off(1, true);
     for (node_id at = 1; at <= 2; at++) {
-        REQUIRE(loose_run(at, OP_SADD, LEVEL_ONE, "tags", at == 1 ? "red" : "green")->integer == 1);
+        REQUIRE(loose_run(at, OP_SADD, LEVEL_ONE, "k", at == 1 ? "red" : "green")->integer == 1);
         root_run_for(&world, 100);
     }
     loose_cut_off(1, false);

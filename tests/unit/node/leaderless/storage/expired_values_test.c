@@ -119,11 +119,12 @@ TEST(an_expired_value_is_freed_and_a_later_write_on_another_replica_survives)
     loose_close();
 }
 
-/* In such a shard every SET is stored as a merged value. */
-TEST(expired_values_are_freed_in_a_shard_with_a_set_too)
+/* A string that replaces a set is stored as a merged value. */
+TEST(expired_values_that_replaced_sets_are_freed_too)
 {
     loose_open(3, 3, 1);
-    REQUIRE(loose_run(1, OP_SADD, LEVEL_ALL, "tags", "red")->integer == 1);
+    REQUIRE(loose_run(1, OP_SADD, LEVEL_ALL, "k", "red")->integer == 1);
+    REQUIRE(loose_run(1, OP_SADD, LEVEL_ALL, "k2", "red")->integer == 1);
     expect_only_expired_values_freed(state_);
     loose_close();
 }
