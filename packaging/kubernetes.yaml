@@ -138,6 +138,8 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: FURTHER_PODS
               valueFrom: {configMapKeyRef: {name: quorate-state, key: furtherPods}}
+            - name: QUORATE_AWAIT_RESTORE
+              valueFrom: {configMapKeyRef: {name: quorate-state, key: restore}}
             - name: NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
             - {name: DOMAIN, value: quorate-nodes.$(NAMESPACE).svc}
@@ -186,6 +188,8 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: FURTHER_PODS
               valueFrom: {configMapKeyRef: {name: quorate-state, key: furtherPods}}
+            - name: QUORATE_AWAIT_RESTORE
+              valueFrom: {configMapKeyRef: {name: quorate-state, key: restore}}
             - name: NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
             - {name: DOMAIN, value: quorate-nodes.$(NAMESPACE).svc}

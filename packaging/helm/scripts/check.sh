@@ -54,7 +54,8 @@ if [[ $SKIPS_RESTORE == true && ${BEGAN_RESTORE:-} == true ]]; then
         refuse "The cluster shows no finished restore, and an upgrade would leave it out." \
             "If the Job $NAME-restore still runs, wait for it. Otherwise run helm uninstall," \
             "wait until the nodes' pods are gone, and install again." \
-            "If the cluster needs no restore, remove restore from the values."
+            "If the cluster needs no restore, remove restore from the values," \
+            "and if clients get LOADING, run the command that this error names."
 fi
 
 if [[ -n $installed ]]; then

@@ -35,6 +35,8 @@ all listed pods are empty, so emptied pods cannot start a second one beside thos
   valueFrom: {fieldRef: {fieldPath: metadata.name}}
 - name: FURTHER_PODS
   valueFrom: {configMapKeyRef: {name: {{ include "quorate.name" . }}-state, key: furtherPods}}
+- name: QUORATE_AWAIT_RESTORE
+  valueFrom: {configMapKeyRef: {name: {{ include "quorate.name" . }}-state, key: restore}}
 {{ include "quorate.nodeEnv" . }}
 {{- end }}
 

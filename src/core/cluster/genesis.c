@@ -8,6 +8,9 @@
 #define HOST_SIZE_MAX 255
 #define PORT_MAX      65535
 
+/* In the last byte of an encoded list. */
+#define AWAITS_RESTORE 0x80
+
 struct address_parts {
     struct bytes host;
     uint32_t port;
@@ -118,7 +121,8 @@ bool cluster_list_equal(const struct cluster_list *a, const struct cluster_list 
 
 bool cluster_list_same_settings(const struct cluster_list *a, const struct cluster_list *b)
 {
-    return a->shard_count == b->shard_count && a->replication == b->replication;
+    return a->shard_count == b->shard_count && a->replication == b->replication &&
+           a->awaits_restore == b->awaits_restore;
 }
 
 bool cluster_list_same_nodes(const struct cluster_list *a, const struct cluster_list *b)
@@ -140,13 +144,24 @@ static uint64_t never_zero(uint64_t hash)
     return hash == 0 ? 1 : hash;
 }
 
-uint64_t cluster_list_hash(const struct cluster_list *list)
+static uint64_t hash_list(const struct cluster_list *list, uint8_t ignored_bits)
 {
     uint8_t memory[CLUSTER_LIST_ENCODED_MAX];
     struct writer w = writer_of(memory, sizeof memory);
     cluster_list_write(&w, list);
     Q_CHECK(!w.failed);
+    memory[writer_size(&w) - 1] &= (uint8_t)~ignored_bits;
     return never_zero(hash_bytes(bytes_of(memory, writer_size(&w))));
+}
+
+uint64_t cluster_list_hash(const struct cluster_list *list)
+{
+    return hash_list(list, 0);
+}
+
+uint64_t cluster_list_shared_hash(const struct cluster_list *list)
+{
+    return hash_list(list, AWAITS_RESTORE);
 }
 
 uint64_t cluster_vacant_nonce(node_id id)
@@ -188,7 +203,7 @@ void cluster_list_write(struct writer *w, const struct cluster_list *list)
         write_bytes(w, text);
     }
     write_u16(w, list->shard_count);
-    write_u8(w, list->replication);
+    write_u8(w, (uint8_t)(list->replication | (list->awaits_restore ? AWAITS_RESTORE : 0)));
 }
 
 void cluster_list_read(struct reader *r, struct cluster_list *out_list)
@@ -212,7 +227,9 @@ void cluster_list_read(struct reader *r, struct cluster_list *out_list)
         }
     }
     out_list->shard_count = read_u16(r);
-    out_list->replication = read_u8(r);
+    const uint8_t last = read_u8(r);
+    out_list->replication = last & (uint8_t)~AWAITS_RESTORE;
+    out_list->awaits_restore = (last & AWAITS_RESTORE) != 0;
     if (out_list->shard_count > CLUSTER_SHARDS_MAX ||
         out_list->replication > CLUSTER_REPLICAS_MAX) {
         r->failed = true;

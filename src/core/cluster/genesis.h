@@ -34,6 +34,7 @@ struct cluster_list {
     size_t count;
     uint16_t shard_count; /* Shards of the first keyspace, up to CLUSTER_SHARDS_MAX; 0 = 1. */
     uint8_t replication;  /* Replicas per shard, up to CLUSTER_REPLICAS_MAX; 0 = that maximum. */
+    bool awaits_restore;  /* The first keyspace is created with a mark (restore_mark.h). */
 };
 
 /* Version 0 = there is no map. Otherwise `nonces` has one non-zero entry per address. */
@@ -44,8 +45,8 @@ struct cluster_genesis {
     uint64_t nonces[CLUSTER_NODES_MAX];
 };
 
-/* An encoded list is a u8 count and sized (u16) texts, shards u16, replication u8; a map adds
- * version, id and nonces. */
+/* An encoded list is a u8 count and sized (u16) texts, shards u16, replication u8 with
+ * `awaits_restore` as its highest bit; a map adds version, id and nonces. */
 #define CLUSTER_LIST_ENCODED_MAX    (4 + CLUSTER_NODES_MAX * (2 + CLUSTER_ADDRESS_SIZE_MAX))
 #define CLUSTER_GENESIS_ENCODED_MAX (16 + CLUSTER_LIST_ENCODED_MAX + CLUSTER_NODES_MAX * 8)
 
@@ -65,10 +66,12 @@ node_id cluster_list_find(const struct cluster_list *list, struct bytes address)
 bool cluster_list_equal(const struct cluster_list *a, const struct cluster_list *b);
 /* Compares only the addresses. */
 bool cluster_list_same_nodes(const struct cluster_list *a, const struct cluster_list *b);
-/* Compares only the shard count and the replication factor. */
+/* Compares all but the addresses. */
 bool cluster_list_same_settings(const struct cluster_list *a, const struct cluster_list *b);
 /* Never 0, so that 0 can mean "none". */
 uint64_t cluster_list_hash(const struct cluster_list *list);
+/* The same without `awaits_restore`, which nodes that are started later need not have. */
+uint64_t cluster_list_shared_hash(const struct cluster_list *list);
 
 /* The placeholder nonce of a listed node that was absent when a majority founded the cluster. No
  * directory has this nonce, so that member has never voted or acknowledged anything. */

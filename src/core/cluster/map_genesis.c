@@ -6,6 +6,7 @@
 #include "core/cluster/map.h"
 #include "core/cluster/planner/spread.h"
 #include "core/cluster/replication.h"
+#include "core/cluster/restore_mark.h"
 
 #define DEFAULT_NAME "default"
 
@@ -69,7 +70,8 @@ void cluster_map_from_genesis(struct cluster_map *map,
         keyspace.value_size_max = (uint32_t)VALUE_SIZE_MAX;
     }
     replication_ask(map, &keyspace, replication);
-    const int err = cluster_name_set(&keyspace.name, bytes_of_text(DEFAULT_NAME));
+    const char *name = genesis->list.awaits_restore ? RESTORE_MARK_AWAITED : DEFAULT_NAME;
+    const int err = cluster_name_set(&keyspace.name, bytes_of_text(name));
     Q_CHECK(err == Q_OK);
     map->next_keyspace = keyspace.id + 1;
     map->keyspaces[map->keyspace_count++] = keyspace;

@@ -75,6 +75,13 @@ bool restore_mark_explain(const struct cluster_map *map,
     }
     const bool is_whole = marked->number == 0 && covers_all(map, marked);
     struct text text = text_of(out_text, RESTORE_MARK_TEXT_SIZE);
+    if (bytes_equal(cluster_name_bytes(&marked->name), bytes_of_text(RESTORE_MARK_AWAITED))) {
+        text_word(&text,
+                  "this cluster was formed with --await-restore, and no `quorate restore` of "
+                  "a whole cluster has begun. To use it empty, run `quorate keyspace "
+                  "alter " RESTORE_MARK_AWAITED " --rename default`");
+        return true;
+    }
     text_word(&text, is_whole ? "the restore of this cluster (" : "the restore of keyspace ");
     text_word(&text, marked->name.text);
     text_word(&text, is_whole ? ")" : "");

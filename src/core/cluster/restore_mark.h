@@ -13,6 +13,8 @@
 #define RESTORE_MARK_SUFFIX_ALL "_all"
 #define RESTORE_MARK_SUFFIX_ONE "_one"
 #define RESTORE_MARK_TEXT_SIZE  384
+/* The name of keyspace 0 in a cluster that was founded for a restore, until one begins. */
+#define RESTORE_MARK_AWAITED RESTORE_MARK_PREFIX "0000000000000000" RESTORE_MARK_SUFFIX_ALL
 
 enum restore_mark {
     RESTORE_MARK_NONE,

@@ -82,6 +82,7 @@ struct node_options {
     /* Number of shards of the first keyspace, 1..SHARDS_MAX; 0 = 1. It must be the same on all
      * nodes and at each start, until a cluster map records it. */
     uint32_t shard_count;
+    bool awaits_restore; /* As in struct cluster_list. The same on all founders. */
     /* How often a group that was written to compares checksums of a part of its replicas' data; 0 =
      * never. */
     uint32_t checksum_every_ms;

@@ -47,6 +47,7 @@ struct node_options *offline_node_options_new(const struct identity *identity,
         .parked_max = 1,
         .shard_count = identity->map.list.shard_count,
         .replication = identity->map.list.replication,
+        .awaits_restore = identity->map.list.awaits_restore,
         .is_in_jar = true,
         .seed = identity->nonce,
     };

@@ -366,6 +366,7 @@ static void read_numbers(const struct options *options, struct node_options *nod
     node->request_timeout_ms = (uint32_t)options_number(options, "request-timeout-ms");
     node->shard_count = (uint32_t)options_number(options, "shards");
     node->replication = (uint32_t)options_number(options, "replication");
+    node->awaits_restore = options_switch(options, "await-restore");
     node->value_size_max = options_number(options, "value-size-max");
     node->bitmap_size_max = (uint32_t)options_number(options, "bitmap-size-max");
     node->scripts_off = !options_switch(options, "scripts");

@@ -103,6 +103,10 @@ static const struct option_spec specs[] = {
      "which nodes of --cluster must be up together to form the cluster; use the same value on "
      "every node. With never, an empty node can only return to an existing cluster",
      0, 0, "all|majority|never"},
+    {"await-restore", OPTION_SWITCH, false, "false",
+     "a cluster that is formed now answers LOADING until `quorate restore` has filled it, so that "
+     "clients never see it empty; use the same value on every node",
+     0, 0, NULL},
     {"founding-wait-ms", OPTION_NUMBER, false, "1000",
      "time to wait for members of an existing cluster to connect before forming a new one; on a "
      "loopback address the default is 250",

@@ -135,6 +135,29 @@ def backup():
     return directory
 
 
+@case("a cluster that is formed for a restore is never seen empty, also after a restart")
+def awaited():
+    with Cluster(3, ["--await-restore"]) as cluster:
+        cluster.start_all()
+        cluster.processes[2].kill()
+        cluster.options.remove("--await-restore")
+        cluster.start(2)
+        cluster.wait_ready()
+        for node, words in ((1, ("GET", "k1")), (2, ("SET", "k1", "mine"))):
+            contains(str(cluster.ask(0, *words, node=node)), "LOADING this cluster was formed with")
+        cluster.quorate("restore", backup(), "--once")
+        equal(cluster.ask(0, "GET", "k1", node=2), VALUE)
+        equal(cluster.marks(), [])
+
+
+@case("the command that its error names opens such a cluster without a restore")
+def awaited_in_vain():
+    with Cluster(1, ["--await-restore"]) as cluster:
+        cluster.start_all()
+        cluster.quorate(*str(cluster.ask(0, "GET", "k1")).split("`")[-2].split()[1:])
+        equal(cluster.ask(0, "SET", "k1", "mine"), "OK")
+
+
 def expect_loading(reply, mark, what=""):
     expect(isinstance(reply, Error) and str(reply).startswith("LOADING "), f"{what}: {reply!r:.99}")
     for part in (mark, "repeat the `quorate restore` command", "To abandon it"):

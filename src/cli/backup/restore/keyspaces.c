@@ -32,8 +32,9 @@ const json_t *restore_find_first(const json_t *keyspaces)
 
 bool restore_is_unfinished(const json_t *keyspace)
 {
-    return restore_mark_parse(bytes_of_text(cluster_text(keyspace, "name")), NULL) !=
-           RESTORE_MARK_NONE;
+    const char *name = cluster_text(keyspace, "name");
+    return restore_mark_parse(bytes_of_text(name), NULL) != RESTORE_MARK_NONE &&
+           strcmp(name, RESTORE_MARK_AWAITED) != 0;
 }
 
 json_t *restore_fetch_cluster(const struct cluster_client *client)

@@ -164,7 +164,7 @@ bool restore_name_keyspaces(struct restore *restore);
 json_t *restore_fetch_cluster(const struct cluster_client *client);
 /* Returns the keyspace with number 0, borrowed, or NULL. */
 const json_t *restore_find_first(const json_t *keyspaces);
-/* Returns whether `keyspace`, which may be NULL, has the temporary name of any restore. */
+/* Returns whether `keyspace`, which may be NULL, has the name of a restore that has begun. */
 bool restore_is_unfinished(const json_t *keyspace);
 /* Whether the cluster's `keyspaces`, or any keyspace of the backup, have that number. */
 bool restore_number_is_used(const struct restore *restore, const json_t *keyspaces, int64_t number);

@@ -88,7 +88,7 @@ void boot_write_notice(const struct boot *boot, struct writer *w)
     const bool is_barred = boot_knows_existing(boot);
     const struct cluster_notice notice = {.standing = is_barred ? NOTICE_RELAYED : NOTICE_HELD,
                                           .sender = boot->config.self,
-                                          .list_hash = cluster_list_hash(&boot->config.list),
+                                          .list_hash = cluster_list_shared_hash(&boot->config.list),
                                           .cluster = is_barred ? boot->existing : holder};
     cluster_notice_write(w, &notice);
 }
@@ -469,7 +469,7 @@ static void hear_notice(struct boot *boot,
 {
     const bool is_relayed = notice->standing == NOTICE_RELAYED || notice->standing == NOTICE_HELD;
     if (boot->state != BOOT_WAITING ||
-        (is_relayed && notice->list_hash != cluster_list_hash(&boot->config.list))) {
+        (is_relayed && notice->list_hash != cluster_list_shared_hash(&boot->config.list))) {
         return;
     }
     if (notice->standing == NOTICE_HELD) {

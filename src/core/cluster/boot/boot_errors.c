@@ -33,7 +33,7 @@ static struct text begin_error(struct boot *boot, uint64_t now_ms, struct boot_e
     return text_of(boot->complaint, sizeof boot->complaint);
 }
 
-/* Appends the list's addresses or, with `only_settings`, its shard count and replication factor. */
+/* Appends the list's addresses or, with `only_settings`, its other fields. */
 static void text_start(struct text *text, const struct cluster_list *list, bool only_settings)
 {
     if (!only_settings) {
@@ -46,6 +46,9 @@ static void text_start(struct text *text, const struct cluster_list *list, bool 
         text_number(text, list->replication);
     } else {
         TEXT(text, "all");
+    }
+    if (list->awaits_restore) {
+        TEXT(text, ", with --await-restore");
     }
 }
 

@@ -39,7 +39,7 @@ static size_t announce_cluster(struct control *control, const struct cluster_lis
 {
     const struct node_context *ctx = control->ctx;
     struct cluster_notice notice = {.standing = NOTICE_RELAYED,
-                                    .list_hash = cluster_list_hash(list),
+                                    .list_hash = cluster_list_shared_hash(list),
                                     .cluster = {.cluster_id = node_cluster_id(ctx)}};
     notice.sender = membership_own_address(ctx);
     notice.cluster.member = notice.sender;

@@ -28,7 +28,8 @@ static int parse_list(struct node_context *ctx, char *error, size_t error_size)
 {
     struct cluster_list *list = &ctx->list;
     *list = (struct cluster_list){.shard_count = (uint16_t)ctx->options.shard_count,
-                                  .replication = (uint8_t)ctx->options.replication};
+                                  .replication = (uint8_t)ctx->options.replication,
+                                  .awaits_restore = ctx->options.awaits_restore};
     for (size_t i = 0; i < ctx->options.address_count; i++) {
         const char *address = ctx->options.addresses[i];
         if (cluster_address_set(&list->addresses[i], bytes_of_text(address)) != Q_OK) {
@@ -297,6 +298,7 @@ static void store_map(struct control *control)
         node_fail(control->ctx, err, "storing the cluster map in the identity file failed");
         return;
     }
+    control->ctx->list.awaits_restore = identity->map.list.awaits_restore;
     if (!cluster_list_equal(&control->ctx->list, &identity->map.list)) {
         if (!cluster_list_same_settings(&control->ctx->list, &identity->map.list)) {
             /* Waiting requests were already routed by this start's settings. */
