@@ -36,7 +36,7 @@ list(APPEND SSL_LIBRARIES ${CRYPTO_LIBRARIES})
 # jemalloc only replaces malloc, so the linker would leave it out.
 set(allocator -Wl,--push-state,--no-as-needed ${JEMALLOC_LIBRARIES} -Wl,--pop-state)
 
-# Older versions of RocksDB lose read errors, and refuse some manifests (decisions 0177 and 0186).
+# Older versions of RocksDB lose read errors, and refuse some manifests (decision 0177).
 if(ROCKSDB_HEADERS)
   file(STRINGS ${ROCKSDB_HEADERS}/rocksdb/version.h rocksdb_version
     REGEX "^#define ROCKSDB_(MAJOR|MINOR) ")

@@ -1,5 +1,5 @@
 /* The version of Redis that HELLO, INFO and scripts announce
- * (docs/decisions/0132-redis-7-4.md). */
+ * (docs/decisions/0058). */
 #ifndef Q_DB_REDIS_VERSION_H
 #define Q_DB_REDIS_VERSION_H
 

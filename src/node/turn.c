@@ -222,7 +222,7 @@ static void start_log(struct node *node)
 }
 
 /* Starts the log write and sends messages before entries are applied, so that disk and network work
- * on the next commit during the rest of the turn (decision 0038). */
+ * on the next commit during the rest of the turn (decision 0087). */
 static void give_head_start(struct node *node)
 {
     schedule_collect_output(node->groups);

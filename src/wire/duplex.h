@@ -1,5 +1,5 @@
 /* Chooses which of the two connections between a pair of nodes carries a frame, to save TCP
- * acknowledgement packets (docs/decisions/0173-shared-connections.md).
+ * acknowledgement packets (docs/decisions/0115).
  *
  * Each node dials the other; the connection that a node dialled is its "own". TCP sends a separate
  * acknowledgement packet unless data is about to go the other way. So while both nodes are sending,

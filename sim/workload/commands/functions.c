@@ -68,7 +68,7 @@ static void handle_call(struct actor *actor, uint32_t at, const struct resp_repl
 {
     (void)at;
     struct functions *functions = &actor->world->functions;
-    /* The catalog lease assumes that no monotonic clock stops (docs/decisions/0101), so a node may
+    /* The catalog lease assumes that no monotonic clock stops (docs/decisions/0063), so a node may
      * be stale shortly after a suspension. */
     const uint64_t resumed_us = actor->world->hosts[actor->connection.host].clock.resumed_us;
     if (resumed_us != 0 && actor->sent_us < resumed_us + LEASE_US) {

@@ -1,5 +1,5 @@
 /* Simulated clients that mix features, such as transactions, subscriptions and blocking commands,
- * on one connection (docs/decisions/0148).
+ * on one connection (docs/decisions/0012).
  *
  * The clients use only nodes that have their map, and have their own random generators. In a run
  * without such clients mixed_new returns NULL, which the other functions accept, except

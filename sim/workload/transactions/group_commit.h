@@ -17,7 +17,7 @@
 enum ticket_kind {
     TICKET_MULTI,
     TICKET_SCRIPT,  /* A script that does not declare the client's counter. */
-    TICKET_LISTING, /* A script that also runs KEYS, which rules out a group commit. */
+    TICKET_LISTING, /* A script that also runs KEYS, which rules out a transaction group. */
     TICKET_WITH_ID,
     TICKET_REPEAT,  /* Repeats the client's last answered request id. */
     TICKET_WATCHED, /* After WATCH and GET of the shared counter. Alone in its batch. */

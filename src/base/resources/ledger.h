@@ -1,5 +1,5 @@
 /* The memory ledger divides a node's memory budget among its consumers
- * (docs/decisions/0161-memory-ledger.md). It does no I/O and is used by one thread.
+ * (docs/decisions/0161). It does no I/O and is used by one thread.
  *
  * Caches, buffers and compactions each have an account. The account's owner reports its use, and
  * keeps to the limit that the ledger sets. The limits leave `room_min` bytes free for any command.

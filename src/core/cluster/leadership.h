@@ -1,4 +1,4 @@
-/* Tells where the cluster map wants the leader of a Raft group (docs/decisions/0096).
+/* Tells where the cluster map wants the leader of a Raft group (docs/decisions/0083).
  *
  * By default that is the group's first replica, or the first replica in its keyspace's leader zone.
  * A recorded master (masters.h) counts as the first replica. An operator can pin a group to another

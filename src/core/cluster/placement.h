@@ -29,7 +29,7 @@
  *
  * These three kinds can remove only their last shard. In rendezvous a shard is identified by its
  * label, not its index, so any shard can be added or removed, and only its own keys move
- * (docs/decisions/0049).
+ * (docs/decisions/0025).
  *
  * docs/internals/cluster.md has figures. The functions are pure; the caller provides the memory.
  */

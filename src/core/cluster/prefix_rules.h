@@ -3,7 +3,7 @@
  * A key that has no hash tag and begins with a listed prefix belongs to the shard that owns the
  * hash slot of the prefix itself. The rule changes only the key's shard. The key's own slot,
  * computed from the whole key, still determines its storage key, its position in a SCAN, and the
- * batch in which a reshard migrates it to another shard (docs/decisions/0129).
+ * batch in which a reshard migrates it to another shard (docs/decisions/0025).
  *
  * The functions are pure.
  */

@@ -1,7 +1,7 @@
 /* Speeds up elections with evidence from the network that a leader has failed, which arrives sooner
  * than a timeout.
  *
- * DESIGN (docs/decisions/0083-failover-on-process-exit.md)
+ * DESIGN (docs/decisions/0083)
  *
  * These calls only start a pre-vote earlier, or allow one to be granted. Wrong evidence therefore
  * never affects safety or leases, and deposes a leader only if a majority has it. Any message from

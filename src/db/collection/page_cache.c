@@ -4,7 +4,7 @@
  * A cached page has its own copy of its bytes, and is used only if those equal its row. Either the
  * row was just read and compared, or the page has a mark in the overlay (the batch's pending
  * writes) which proves that the row has not changed since the same batch read or wrote it
- * (docs/decisions/0175-batches-share-pages.md). So nothing has to invalidate a page, and pages
+ * (docs/decisions/0088). So nothing has to invalidate a page, and pages
  * whose names collide only cost time. A page is taken out of the cache while a collection uses it.
  */
 #include "base/inline.h"

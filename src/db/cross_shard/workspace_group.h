@@ -1,5 +1,5 @@
-/* Group commit for cross-shard transactions: several requests (*members*) run in order in one
- * workspace, and commit together (docs/decisions/0127).
+/* Runs a transaction group across shards: several requests (*members*) run in order in one
+ * workspace, and commit together (docs/decisions/0110).
  *
  * Each member sees the writes of those before it, and has its own reply. A member that would fail
  * or delay the others is left out. The result of a complete run contains no effect of a member that

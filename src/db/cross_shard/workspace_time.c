@@ -1,4 +1,4 @@
-/* Chooses the single time at which a cross-shard transaction runs (docs/decisions/0128).
+/* Chooses the single time at which a cross-shard transaction runs (docs/decisions/0110).
  *
  * A shard may have purged any key whose expiry time (deadline) is before the time at which the
  * shard sent its rows. So the transaction must treat every deadline up to the latest of those

@@ -1,5 +1,5 @@
 /* Transfers the large collections that a cross-shard RENAME or COPY moves or duplicates
- * (docs/decisions/0128).
+ * (docs/decisions/0110).
  *
  * Their stored pages pass through the coordinator in parts, and are staged in the target shard
  * under the transaction's lock. The write set then has only the key's row and the pages that the

@@ -2,7 +2,7 @@
  *
  * Time is shard time, which only applied entries advance (shard_time.h), so that every replica
  * removes a key at the same entry. Each key that expires has one row in the EXPIRY space, in order
- * of time, and so has each hash whose fields expire (docs/decisions/0103-field-expiry.md). The META
+ * of time, and so has each hash whose fields expire (docs/decisions/0059). The META
  * row holds the number of those rows and a lower bound on their times, so that an entry reads the
  * engine only when something may be due.
  *

@@ -3,7 +3,7 @@
  *
  * The records are kept only in memory. The timestamp is part of the shard's state, so after a
  * restart or a snapshot it shows which readers have missed no record
- * (docs/decisions/0144-message-stamp.md). It is stored from the first entry with
+ * (docs/decisions/0131). It is stored from the first entry with
  * REQUEST_STAMP_MESSAGES on.
  */
 #ifndef Q_DB_MACHINE_MESSAGE_STAMP_H

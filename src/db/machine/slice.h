@@ -1,5 +1,5 @@
 /* Time slices: how a long command gives way to the node's other work
- * (docs/decisions/0185-commands-give-way.md).
+ * (docs/decisions/0119).
  *
  * A command reports its progress with slice_spend. Reading keys and pages, changing trees and
  * counting work (db/types/work.h) do so already, so only a long loop that does none of these has to

@@ -1,5 +1,5 @@
 /* Derives the Pub/Sub messages that a log entry publishes
- * (docs/decisions/0131-messages-follow-the-log.md).
+ * (docs/decisions/0131).
  *
  * Every replica derives the same *record* from an entry and its reply. A record also names the
  * entries of other shards that precede it: those of a transaction's shards, or of a shard that

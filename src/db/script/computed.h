@@ -2,7 +2,7 @@
  * applied.
  *
  * An EFFECTS entry repeats the writes of a script. The leader has executed those already, on the
- * same state, so its state machines copy the result instead (docs/decisions/0080). The cache has a
+ * same state, so its state machines copy the result instead (docs/decisions/0063). The cache has a
  * bounded size: an entry that is not in it is executed, with the same outcome.
  */
 #ifndef Q_DB_SCRIPT_COMPUTED_H

@@ -1,5 +1,5 @@
 /* Orders the pub/sub messages that a node delivers to its subscribers
- * (docs/decisions/0131-messages-follow-the-log.md).
+ * (docs/decisions/0131).
  *
  * A plain PUBLISH is broadcast to all nodes. A message published by a script or transaction is in a
  * shard's Raft log instead, and is identified by its log position. One queue holds both kinds, in

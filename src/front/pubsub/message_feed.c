@@ -187,7 +187,7 @@ void message_feed_want(struct message_feed *feed, struct log_position position)
 }
 
 /* Returns whether any message in the record follows an unconfirmed broadcast of its sender. With
- * group commit, a record has messages of several senders. */
+ * transaction groups, a record has messages of several senders. */
 static bool follows_unconfirmed(const struct message_record *record)
 {
     struct reader r = reader_of(record->messages);

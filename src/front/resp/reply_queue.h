@@ -1,5 +1,5 @@
 /* The reply queue: the only writer of a RESP connection's output
- * (docs/decisions/0143-reply-queue.md).
+ * (docs/decisions/0131).
  *
  * Clients match replies to commands by counting, so one extra or missing frame gives every later
  * command the wrong reply. The queue therefore accepts only:

@@ -1,4 +1,4 @@
-/* Client-side caching: CLIENT TRACKING (docs/decisions/0097-tracking-by-change-feeds.md).
+/* Client-side caching: CLIENT TRACKING (docs/decisions/0097).
  *
  * DESIGN
  *

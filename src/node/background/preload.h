@@ -1,5 +1,5 @@
 /* The background job that loads a node's stored rows into memory, so that every replica serves from
- * memory soon after a start or a snapshot (docs/decisions/0181-preloading.md).
+ * memory soon after a start or a snapshot (docs/decisions/0181).
  *
  * It runs the slices of store/cache/cache_loader.h, for the shards of both engines. A *run* is one
  * period of loading. It ends when all rows are loaded, when the cache is full, or when the cache

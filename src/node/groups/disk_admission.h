@@ -1,4 +1,4 @@
-/* Decides which data a node accepts from its peers as its disk fills (decision 0162).
+/* Decides which data a node accepts from its peers as its disk fills (decision 0067).
  *
  * A node that used its last bytes could neither log a deletion nor compact it. So it stops adding
  * data at its *floor* (disk_space.h), a threshold of free space that leaves room for one

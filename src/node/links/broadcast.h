@@ -1,5 +1,5 @@
 /* Sends a message to every node of the cluster, this one included, and collects their answers.
- * Pub/sub is built on it (docs/decisions/0066-pubsub-by-broadcast.md). Nothing is stored.
+ * Pub/sub is built on it (docs/decisions/0131). Nothing is stored.
  *
  * DESIGN
  *

@@ -1,5 +1,5 @@
 /* Splits the link to a peer into a data channel and a control channel, and detects a stuck channel
- * (docs/decisions/0115-control-connection.md).
+ * (docs/decisions/0115).
  *
  * Heartbeats, votes and the cluster map use the control channel, so that they never queue behind
  * bulk data. Everything else uses the data channel. Each channel keeps its messages in order; there

@@ -1,5 +1,5 @@
 /* The gate: decides who is a peer of a closed cluster
- * (docs/decisions/0212-peers-prove-a-secret.md).
+ * (docs/decisions/0212).
  *
  * A node is *closed* if its cluster has version 8, and a client needs a password to change users.
  * It then takes messages only from connections that have proved the cluster's secret

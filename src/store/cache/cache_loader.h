@@ -1,5 +1,5 @@
 /* Loads stored rows into the write-back cache, and tracks how much of the data the cache lacks
- * (docs/decisions/0181-preloading.md). node/background/preload.h decides when the loader runs.
+ * (docs/decisions/0181). node/background/preload.h decides when the loader runs.
  *
  * A *pass* reads a range of keys in slices. Another thread reads each slice from a snapshot, and
  * the cache's own thread then inserts the slice's rows:

@@ -1,4 +1,4 @@
-/* Key ranges that are known to hold only deleted rows (docs/decisions/0154-gaps.md).
+/* Key ranges that are known to hold only deleted rows (docs/decisions/0068).
  *
  * A deleted row stays until a compaction, and every scan of its range steps over it. That makes a
  * queue such as the expiry index quadratic. So a scan that has crossed many deleted rows records

@@ -1,5 +1,5 @@
 /* The write-back cache: an in-memory engine in front of a slower one (the engine "below"), so that
- * requests do not wait for the disk (docs/decisions/0035-a-table-in-front-of-rocksdb.md).
+ * requests do not wait for the disk (docs/decisions/0181).
  *
  * One hash table has the newest row of each key (store/cache/row_cache.h). Rows that are not
  * flushed yet also belong to a *layer* (store/cache/memtable.h). From newest to oldest, the data is

@@ -1,5 +1,5 @@
 /* Frees the table files that a range deletion covers, without reading them. Internal to
- * store/rocks* (docs/decisions/0180-dropping-deleted-files.md). */
+ * store/rocks* (docs/decisions/0068). */
 #ifndef Q_STORE_ROCKS_ROCKS_DROP_H
 #define Q_STORE_ROCKS_ROCKS_DROP_H
 

@@ -1,4 +1,4 @@
-/* Reads of RocksDB that must not wait for a slow disk (docs/decisions/0081-reads-off-the-loop.md).
+/* Reads of RocksDB that must not wait for a slow disk (docs/decisions/0181).
  *
  * The disk counts as slow for a while after a read has had to sleep. Otherwise a "try" is an
  * ordinary read, so data in the kernel's page cache costs nothing extra.

@@ -1,5 +1,5 @@
 /* What the hooks share. A hook replaces a function of RocksDB by defining its symbol in the program
- * (docs/decisions/0177-lost-iterator-errors.md).
+ * (docs/decisions/0177).
  *
  * The library calls the replacement only if the dynamic linker resolves its own calls: not if it is
  * static, or was linked with -Bsymbolic-functions. So rocks_check_library provokes a call of each.

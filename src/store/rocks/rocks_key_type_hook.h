@@ -1,7 +1,7 @@
 /* Lets RocksDB before 9.1 open the manifests of later versions.
  *
  * If a file begins in the middle of a range deletion, those versions give its first key a type that
- * earlier ones take for damage (docs/decisions/0186-range-deletions-of-rocksdb-9.md). This module
+ * earlier ones take for damage (docs/decisions/0177). This module
  * replaces the function of the shared library that decodes a file's entry, and changes that type to
  * that of a range deletion. From RocksDB 9.1, it replaces nothing.
  */

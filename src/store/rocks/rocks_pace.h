@@ -3,7 +3,7 @@
  *
  * A thread works in short slices, and rests after each. It rests to spare the CPU while clients are
  * being served, and to keep within the share of the disk's time that the node allows background
- * work (docs/decisions/0159-disk-allowance.md). Urgent work never rests. All work, urgent or not,
+ * work (docs/decisions/0159). Urgent work never rests. All work, urgent or not,
  * waits for its earlier writes, so that a sync of the log finds a short queue at the disk.
  */
 #ifndef Q_STORE_ROCKS_ROCKS_PACE_H

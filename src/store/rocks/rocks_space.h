@@ -3,7 +3,7 @@
  * RocksDB schedules compactions by bytes written, so a few small tombstones would keep gigabytes
  * alive. Each flush therefore samples what its deletions free (store/rocks/dead_bytes.h), and a
  * separate thread compacts the ranges with enough garbage
- * (docs/decisions/0068-reclaiming-space-and-long-turns.md).
+ * (docs/decisions/0068).
  *
  * `engine` must come from rocks_open_below_cache. Calls come from the owner's thread.
  */

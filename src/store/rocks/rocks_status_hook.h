@@ -1,7 +1,7 @@
 /* Reports the read errors that the iterators of RocksDB before 8.7 drop.
  *
  * Such an iterator can lose the error of one level and continue with the others, so it skips rows
- * or returns old ones, and ends without an error (docs/decisions/0177-lost-iterator-errors.md).
+ * or returns old ones, and ends without an error (docs/decisions/0177).
  * Before it loses an error, RocksDB copies the error's status, which calls Status::CopyState. This
  * module replaces that function of the shared library, and records the message for the calling
  * thread. With a later RocksDB it replaces nothing, and no error is ever recorded.

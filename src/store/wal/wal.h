@@ -2,7 +2,7 @@
  * stream. docs/formats/wal.md has the format and the recovery algorithm.
  *
  * Records are appended to a buffer in memory. A *job* takes the buffer, writes it as one batch and
- * syncs it. One job is in flight at a time, which gives group commit: what is appended during a job
+ * syncs it. One job is in flight at a time, which batches syncs: what is appended during a job
  * forms the next batch. The owner (the node's thread) calls everything except wal_job_write and
  * wal_job_sync. Those two block, touch only the job and the files, and are called by the job's
  * executor: the log thread in the server, or the simulator's disk.

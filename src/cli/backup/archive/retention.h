@@ -1,5 +1,5 @@
 /* Decides which base backups of an archive expire
- * (docs/decisions/0166-retention-by-elapsed-time.md). Does no I/O.
+ * (docs/decisions/0166). Does no I/O.
  *
  * A full base makes all earlier ones expire once it is as old as the retention period by two
  * measures: the cluster's clock, and the time that archivers have seen elapse on a monotonic clock.

@@ -1,5 +1,5 @@
 /* Reshards a leaderless keyspace: a successor keyspace with the new shards is filled alongside it,
- * and then takes over (docs/decisions/0025-leaderless-keyspaces-have-successors.md). The commands
+ * and then takes over (docs/decisions/0025). The commands
  * are:
  *   RESHARD   creates the successor, whose replicas begin to copy their keys.
  *   FILLED    from each replica. The last report seals the old keyspace: it refuses writes.

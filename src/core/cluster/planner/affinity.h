@@ -1,5 +1,5 @@
 /* Breaks ties between replica moves that balance a cluster equally well
- * (docs/decisions/0174-few-replica-sets.md).
+ * (docs/decisions/0202).
  *
  * A node sends each peer one batch for all shards that they share, so nodes should share many
  * shards with few peers. Pure; 48 KiB.

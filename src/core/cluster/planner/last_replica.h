@@ -1,4 +1,4 @@
-/* The rule that protects the last complete replica of a leaderless shard (decision 0151).
+/* The rule that protects the last complete replica of a leaderless shard (decision 0209).
  *
  * A replica is complete once it has been filled, even if it lacks writes that never reached it. The
  * last complete replica is given up only if a client asked to remove its node while the node was

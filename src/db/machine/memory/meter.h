@@ -1,5 +1,5 @@
 /* The memory meter: counts what a command holds, and stops the command at a limit
- * (docs/decisions/0118-command-memory.md).
+ * (docs/decisions/0161).
  *
  * The count is a model of the command's pages, scratch memory, writes and reply. It depends only on
  * the request and the stored state, so all replicas agree on it, and its weights must not change.

@@ -1,4 +1,4 @@
-/* Stores what a shard remembers of request ids (docs/decisions/0084-request-id-pages.md).
+/* Stores what a shard remembers of request ids (docs/decisions/0064).
  *
  * An id is stored in one of two ways, and looked for in both:
  * - In the page of its millisecond (id_page.h), which is one row of the ID_ORDER space. Ids arrive

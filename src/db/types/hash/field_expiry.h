@@ -1,5 +1,5 @@
 /* Stores the expiry times of a hash's fields, in two more trees of its collection
- * (docs/decisions/0103-field-expiry.md). A field is identified by its key in the first tree. */
+ * (docs/decisions/0059). A field is identified by its key in the first tree. */
 #ifndef Q_DB_TYPES_HASH_FIELD_EXPIRY_H
 #define Q_DB_TYPES_HASH_FIELD_EXPIRY_H
 

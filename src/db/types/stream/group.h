@@ -34,7 +34,7 @@ struct stream_pending {
 };
 
 /* An entry that XNACK has released has an owner with the empty name. Its `delivered_ms` is below
- * this limit, and gives the order of releases (docs/decisions/0201). */
+ * this limit, and gives the order of releases (docs/decisions/0059). */
 #define RELEASE_ORDER_LIMIT (INT64_C(1) << 36)
 
 static inline bool stream_pending_is_released(const struct stream_pending *pending)

@@ -1,4 +1,4 @@
-/* A sorted set: a collection of two trees (docs/decisions/0061-sorted-sets.md).
+/* A sorted set: a collection of two trees (docs/decisions/0059).
  *
  *   order  key: score u64, member   Defines the set. A member's rank is its position here.
  *   index  key: hash u64, member    value: score u64. For lookups, and the order of ZSCAN.

@@ -1,5 +1,5 @@
 /* The masters and replicas that a listener with mode=redis-cluster presents, and the slots that
- * this node answers for there (docs/decisions/0149-redis-cluster-listener.md).
+ * this node answers for there (docs/decisions/0183).
  *
  * A shard's master is its preferred leader among the nodes that are up and have the listener
  * (core/cluster/masters.h). An election therefore moves no slot. Every other node is a replica of

@@ -2,7 +2,7 @@
  *
  * Raft cannot change its membership without a majority, and forcing a change on running nodes could
  * leave two clusters with one identity. So recovery works on nodes that do not run, and gives the
- * cluster a new id (docs/internals/recover.md, decisions 0021 and 0199). It has three steps:
+ * cluster a new id (docs/internals/recover.md, decision 0021). It has three steps:
  *   survey   reports what one directory holds of each group. It uses the ordinary startup code,
  *            without a clock, peers or writes.
  *   plan     a pure function of all surveys: whether each group can still elect a leader, or else

@@ -1,4 +1,4 @@
-/* Decides which members count as up in a node's status, metrics and views (docs/decisions/0053).
+/* Decides which members count as up in a node's status, metrics and views (docs/decisions/0115).
  *
  * Each node dials its own connection to each other one, so a member can be heard although nobody
  * can connect to it. A node therefore watches both directions of its links: it asks a silent peer

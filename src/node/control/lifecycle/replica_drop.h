@@ -1,5 +1,5 @@
 /* Drops a stale Raft replica if its disk has no room for both the old data and the new (decision
- * 0162).
+ * 0067).
  *
  * A replica is *blocked* when it has declined entries for lack of disk space. If compactions do not
  * help (node/groups/disk_admission.h), its node asks the shard's leader for permission to drop it,

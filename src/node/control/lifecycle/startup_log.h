@@ -1,7 +1,7 @@
 /* Reads the write-ahead log at startup, within a bound on memory, to find each group's entries and
  * state.
  *
- * DESIGN (docs/decisions/0054-one-memory-budget.md)
+ * DESIGN (docs/decisions/0161)
  *
  * Most entries on disk are dead: released, or replaced by later ones. Only later records say so, so
  * the log is read twice. The first pass keeps no entry; it finds each group's last STATE and which

@@ -1,4 +1,4 @@
-/* A node's own removal from its cluster, stored in the file `removed` (decision 0152).
+/* A node's own removal from its cluster, stored in the file `removed` (decision 0209).
  *
  * The node writes the file in place of the map that removes it, and fails with Q_EGONE. So its
  * replicas and its last map still fit together, and `quorate recover` can open them.

@@ -1,4 +1,4 @@
-/* Decides when a leaderless replica sends its stream of writes to each peer (decision 0085).
+/* Decides when a leaderless replica sends its stream of writes to each peer (decision 0087).
  *
  * A message and the sync that it causes cost far more than the writes in it. So the stream is sent
  * at once only to the peers that a waiting write needs, and to the others once per linger_ms.

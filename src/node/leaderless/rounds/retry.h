@@ -1,5 +1,5 @@
 /* Retries a leaderless request at another replica, or at a weaker consistency level, when an
- * attempt fails (docs/decisions/0153-retries-in-the-engine.md). A caller enables this with
+ * attempt fails (docs/decisions/0153). A caller enables this with
  * node_request.retry.
  *
  * Requests are hedged: one more replica is tried after each RETRY_HEDGE_MS, and the first result

@@ -1,5 +1,5 @@
 /* The feed of a leaderless replica's recent changes, for clients that watch keys
- * (docs/decisions/0034).
+ * (docs/decisions/0097).
  *
  * A watcher needs a position to resume from, but replicas have no common order of writes. So each
  * replica numbers the changes of its own state, and a position names that replica as its source.

@@ -1,5 +1,5 @@
 /* A bounded record of one Raft replica's messages, timeouts and changes of state, which the console
- * replays (docs/decisions/0155-raft-replay.md). Only the demonstration cluster of `quorate dev`
+ * replays (docs/decisions/0077). Only the demonstration cluster of `quorate dev`
  * turns it on.
  *
  * The recorder only reads the replica, before and after each input. Every event has the whole state

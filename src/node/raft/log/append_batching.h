@@ -1,5 +1,5 @@
 /* Decides when a node sends the appends of the shards that it leads, so that each message carries
- * more entries (decision 0036).
+ * more entries (decision 0087).
  *
  * A message and the sync that it causes cost far more than the entries in them. So the decision is
  * made for each peer, and the waiting appends of all shards leave together: in one write to the

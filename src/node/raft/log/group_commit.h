@@ -1,5 +1,5 @@
 /* Group commit: briefly holds a log write so that clients that have just been answered can join it
- * (docs/decisions/0087-gathering.md).
+ * (docs/decisions/0087).
  *
  * Clients that wait for each reply tend to split into batches that take turns, each with its own
  * syncs. So a node that answers a small batch of writes holds its appends and its next log write

@@ -1,4 +1,4 @@
-/* Runs one commit group: several requests (*members*) that the coordinator commits as a single
+/* Runs one transaction group: several requests (*members*) that the coordinator commits as a single
  * transaction (grouping.h). This file chooses the members, and decides what the group's outcome
  * means for each. A *follower* is a member that was taken from behind another member in a client's
  * pipeline. */

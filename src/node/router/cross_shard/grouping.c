@@ -1,4 +1,4 @@
-/* The queues of group commit: which transactions wait together, and when they start. */
+/* The queues of transaction groups: which transactions wait together, and when they start. */
 #include "base/check.h"
 #include "base/hash.h"
 #include "base/os/heap.h"

@@ -1,5 +1,5 @@
-/* Group commit for transactions across shards: gathers the transactions of a node that would wait
- * for each other's locks, and gives them to the coordinator as one (docs/decisions/0127).
+/* Forms transaction groups across shards: gathers the transactions of a node that would wait
+ * for each other's locks, and gives them to the coordinator as one (docs/decisions/0110).
  *
  * Writers that name a common key share a queue. While one group of a queue runs, the next one
  * gathers. When a group starts, each of its requests (*members*) brings along the requests behind

@@ -1,4 +1,4 @@
-/* The private state of group commit for transactions (grouping.h): members (requests), their
+/* The private state of transaction groups (grouping.h): members (requests), their
  * queues, and the groups that commit them together. */
 #ifndef Q_NODE_ROUTER_CROSS_SHARD_GROUPING_PRIVATE_H
 #define Q_NODE_ROUTER_CROSS_SHARD_GROUPING_PRIVATE_H

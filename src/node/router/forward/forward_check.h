@@ -1,5 +1,5 @@
 /* Detects forwarded requests (*forwards*) whose request or answer was lost, and finds a path to a
- * leader that cannot be reached directly (docs/decisions/0091-lost-answers.md).
+ * leader that cannot be reached directly (docs/decisions/0064).
  *
  * When a forward stays unanswered, its node asks the peer which forwards it is still working on.
  * The question travels behind the forwards, and the answer behind their replies, so an unanswered

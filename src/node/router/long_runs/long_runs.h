@@ -1,5 +1,5 @@
 /* Schedules *long runs*: requests that take too long for one turn, and so continue on a fiber, in
- * slices between the node's other work (docs/decisions/0119-long-scripts-run-in-slices.md).
+ * slices between the node's other work (docs/decisions/0119).
  *
  * There are long reads (long_reads/long_read.h) and long scripts (scripts/long_scripts.h). Each
  * keeps the data of its run from changing between two slices. */

@@ -1,4 +1,4 @@
-/* Lets reads wait for the disk outside the event loop (docs/decisions/0081-reads-off-the-loop.md).
+/* Lets reads wait for the disk outside the event loop (docs/decisions/0181).
  *
  * A read is tried without I/O. If it misses the cache, its reply is dropped, the fetcher of
  * node/env.h brings the block into the engine's cache, and the read runs again on the state of that

@@ -1,5 +1,5 @@
 /* Serves reads that stand between the writes of a pipeline, without holding those writes up
- * (docs/decisions/0086-attached-reads.md).
+ * (docs/decisions/0040).
  *
  * A read that waits for earlier requests (a *held* read) is attached to the write behind it, which
  * then goes out without waiting. The replica on the client's node serves the read right before it

@@ -2,7 +2,7 @@
  *
  * Keys are listed by *place*, their position in storage order, which is derived from their hash
  * (db/machine/keys.h). That order does not depend on the shards, so a cursor, or the last key
- * listed, stays valid across reshards (docs/decisions/0052).
+ * listed, stays valid across reshards (docs/decisions/0205).
  *
  * If a keyspace is not placed by slots, its shards' keys are merged into that order.
  *

@@ -1,5 +1,5 @@
 /* Continues scripts as long runs (long_runs/long_runs.h), and implements SCRIPT KILL
- * (docs/decisions/0119-long-scripts-run-in-slices.md).
+ * (docs/decisions/0119).
  *
  * A script first runs directly in the request path. If it takes too long there, it is undone and
  * starts again on a fiber, with a sandbox of its own and data that cannot change under it:

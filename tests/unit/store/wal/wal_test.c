@@ -1,4 +1,4 @@
-/* store/wal/wal in ordinary weather: group commit, rolling, recycling, what a reopen gives back. */
+/* store/wal/wal in ordinary weather: batching, rolling, recycling, what a reopen gives back. */
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "harness/fault_files.h"

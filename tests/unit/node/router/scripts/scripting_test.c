@@ -1,4 +1,4 @@
-/* Scripts among other requests: order, group commit, failover, request ids and WATCH. */
+/* Scripts among other requests: order, batching, failover, request ids and WATCH. */
 #include "db/script/evaluate.h"
 #include "db/script/function_store.h"
 #include "db/script/registry.h"
