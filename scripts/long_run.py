@@ -86,7 +86,7 @@ RULES = [
     Rule("bad-blocks", "e2e: storage/bad_blocks_test"),
     Rule("debian-13", "e2e: packaging/debian_13_test"),
     Rule("upgrades", "e2e: upgrade/"),
-    Rule("migration", "e2e: (migration/|import_test)", 2),
+    Rule("migration", "e2e: migration/", 2),
     Rule("memory", "e2e: memory/memory_ledger_test", 5, is_sliced=True),
     Rule("e2e", "e2e: ", 9),
     Rule("image", "dialects: image_test"),

@@ -63,8 +63,9 @@ FOREGROUND_JOBS = 3
 FOREGROUND_JOBS_MAX = 5
 POLL_S = 0.5
 # The scripts of `make test`. They need no old release, and no package of `make test-all`.
-BASIC_SCRIPTS = ("chaos: kill_all_test.py", "chaos: kill_leader_test.py", "e2e: front_door_test.py",
-                 "e2e: backup_test.py", "e2e: upgrade/fixtures_test.py", "e2e: readme_test.py",
+BASIC_SCRIPTS = ("chaos: kill_all_test.py", "chaos: kill_leader_test.py",
+                 "e2e: connections/front_door_test.py", "e2e: backup/backup_test.py",
+                 "e2e: upgrade/fixtures_test.py", "e2e: readme_test.py",
                  "dialects: partitioned_test.py", "dialects: raft_keys_test.py",
                  "dialects: replicas_test.py", "dialects: ring_test.py",
                  "dialects: sharded_test.py")
@@ -374,7 +375,7 @@ def setup_suites(suites, is_long):
     """What these suites need besides the release build, before any of them starts."""
     suites = [suite for suite in suites if not suite.is_basic]
     groups = {suite.group for suite in suites}
-    if is_long and any(suite.name == "sim_replay_test.py" for suite in suites):
+    if is_long and any(suite.name == "tools/sim_replay_test.py" for suite in suites):
         yield build("plants", "quorate-sim", lane=Lane.FIRST)
     if "e2e" in groups:
         # The tests themselves are in networks that lead nowhere.

@@ -253,7 +253,7 @@ CASES = [
     ("only scripts that run the previous release wait for it",
      lambda: builds_needed_by("e2e: upgrade/upgrade_test.py",
                               "e2e: upgrade/upgrade_replicas_test.py",
-                              "e2e: upgrade/fixtures_test.py", "e2e: shell_test.py"),
+                              "e2e: upgrade/fixtures_test.py", "e2e: tools/shell_test.py"),
      [["previous release"], ["previous release"], [], []]),
     ("more scripts start only while a core is idle, and up to a limit",
      lambda: [most_at_once(idle) for idle in (None, FixedIdle(False), FixedIdle(True))], [3, 3, 5]),

@@ -27,8 +27,8 @@ done
 process_test() { # NAME [WORD...]: the cases whose name contains a word, or all
     QUORATE_BIN=$PWD/build/tsan/quorate /usr/bin/python3 "tests/e2e/$1_test.py" "${@:2}"
 }
-process_test front_door
-process_test cells
+process_test connections/front_door
+process_test cluster/cells
 process_test connections/send_thread
 process_test cluster/snapshot "is compressed" /livez
 process_test storage/background_jobs "steady writes"

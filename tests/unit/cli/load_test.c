@@ -1,4 +1,4 @@
-/* The arithmetic of the load generator; tests/e2e/bench_test.py has it against servers. */
+/* The arithmetic of the load generator; tests/e2e/tools/bench_test.py has it against servers. */
 #include "cli/load/mix.h"
 #include "cli/load/schedule.h"
 #include "harness/test.h"
