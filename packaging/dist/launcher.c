@@ -62,9 +62,12 @@ int main(int argc, char **argv)
     find_ca_certificates();
     /* The system's configuration may load providers that were made for another OpenSSL. */
     (void)setenv("OPENSSL_CONF", "", 0);
-    /* The shell's line editor drops non-ASCII input without a locale. */
-    (void)setenv("LOCPATH", bundled(root, "locale"), 1);
-    (void)setenv("LC_ALL", "C.utf8", 1);
+    /* The shell's line editor drops non-ASCII input without a locale. The command that `lock` runs
+     * keeps the user's. */
+    if (argc < 2 || strcmp(argv[1], "lock") != 0) {
+        (void)setenv("LOCPATH", bundled(root, "locale"), 1);
+        (void)setenv("LC_ALL", "C.utf8", 1);
+    }
 
     /* Unlike the directory's name, $ORIGIN is not split at colons. */
     char *const first[] = {"quorate", "--library-path",        "$ORIGIN", "--argv0",

@@ -2,6 +2,8 @@
  * /proc/self/exe is then the loader, and argv[0] is the launcher's absolute path. */
 #include "server/program.h"
 
+#include "base/os/heap.h"
+
 #include <errno.h>
 #include <limits.h>
 #include <nss.h>
@@ -9,6 +11,7 @@
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/auxv.h>
 #include <unistd.h>
 
@@ -16,6 +19,7 @@
 #define SIGNAL_EXIT_BASE 128
 
 static volatile sig_atomic_t is_stop_normal;
+static char **start_environment; /* Never freed. */
 
 static void exit_on_signal(int number)
 {
@@ -27,8 +31,29 @@ static bool is_run_by_loader(void)
     return getauxval(AT_BASE) == 0; /* The kernel has mapped no interpreter. */
 }
 
+/* Leaves out the empty OPENSSL_CONF that the launcher adds. */
+static void keep_environment(void)
+{
+    size_t count = 0;
+    while (environ[count] != NULL) {
+        count++;
+    }
+    char **kept = start_environment = (char **)heap_alloc((count + 1) * sizeof *kept);
+    for (size_t i = 0; i < count; i++) {
+        if (!is_run_by_loader() || strcmp(environ[i], "OPENSSL_CONF=") != 0) {
+            *kept++ = environ[i];
+        }
+    }
+}
+
+char *const *program_start_environment(void)
+{
+    return start_environment;
+}
+
 void program_init(void)
 {
+    keep_environment();
     if (is_run_by_loader()) {
         /* These NSS sources are built into glibc. The system's other NSS modules were built for
          * another libc. */

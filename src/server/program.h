@@ -7,6 +7,9 @@
 
 /* Call before any thread starts. */
 void program_init(void);
+/* Returns the environment as the program's caller has set it, for a user's command. That of the
+ * process changes: it gets the password from a file, for one. */
+char *const *program_start_environment(void);
 /* The kernel discards signals for which a container's first process (PID 1) has no handler, so this
  * installs one for SIGTERM and SIGINT. Call it again after libuv has stopped watching them. */
 void program_catch_stop(void);

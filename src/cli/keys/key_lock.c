@@ -2,13 +2,14 @@
 
 #include "base/err.h"
 #include "base/min_max.h"
+#include "base/os/heap.h"
 #include "cli/connect/deadline.h"
 #include "cli/keys/leased_job.h"
 
 #include <errno.h>
 #include <inttypes.h>
 #include <limits.h>
-#include <stdlib.h>
+#include <string.h>
 #include <sys/random.h>
 #include <unistd.h>
 
@@ -183,12 +184,37 @@ static void hold(struct lock *lock)
     }
 }
 
+/* Returns false with errno set. */
+static bool start_job(struct lock *lock)
+{
+    static const char NAME[] = KEY_LOCK_TOKEN_VARIABLE "=";
+    char token[sizeof NAME + sizeof lock->token];
+    (void)snprintf(token, sizeof token, "%s%s", NAME, lock->token);
+    char *const *given = lock->terms->environment;
+    size_t count = 0;
+    while (given[count] != NULL) {
+        count++;
+    }
+    char **environment = (char **)heap_alloc((count + 2) * sizeof *environment);
+    char **next = environment;
+    *next++ = token;
+    for (size_t i = 0; i < count; i++) {
+        if (strncmp(given[i], NAME, sizeof NAME - 1) != 0) { /* An outer lock's token. */
+            *next++ = given[i];
+        }
+    }
+    const bool is_started = leased_job_start(&lock->job, lock->terms->argv, environment);
+    const int reason = errno;
+    heap_free((void *)environment);
+    errno = reason;
+    return is_started;
+}
+
 static int run_locked(struct lock *lock)
 {
     struct leased_job *job = &lock->job;
     const struct key_command *verb = lock->request.verb;
-    if (setenv(KEY_LOCK_TOKEN_VARIABLE, lock->token, 1) != 0 ||
-        !leased_job_start(job, lock->terms->argv)) {
+    if (!start_job(lock)) {
         key_command_error(verb, "the command cannot be started: %s", strerror(errno));
         (void)release(lock);
         return CLI_ERROR;

@@ -18,6 +18,7 @@ struct key_lock_terms {
     uint64_t expires_ms;
     uint64_t wait_ms; /* UINT64_MAX = no limit. */
     char *const *argv;
+    char *const *environment; /* The command gets it with the token. */
 };
 
 /* Returns the command's exit code; CLI_CONDITION_FAILED if the lock stayed taken; and

@@ -123,7 +123,10 @@ static void *supervise(void *context)
 
 /* Runs in the child. It shares the pipe's ends until the exec, so the command cannot start
  * unnoticed after the parent has died. */
-static _Noreturn void run_command(char *const *argv, const int ends[2], const sigset_t *mask)
+static _Noreturn void run_command(char *const *argv,
+                                  char *const *environment,
+                                  const int ends[2],
+                                  const sigset_t *mask)
 {
     bool is_bound = setpgid(0, 0) == 0;
     for (size_t i = 0; i < 2; i++) {
@@ -131,7 +134,7 @@ static _Noreturn void run_command(char *const *argv, const int ends[2], const si
                    fcntl(ends[i], F_SETSIG, SIGKILL) == 0 && fcntl(ends[i], F_SETFL, O_ASYNC) == 0;
     }
     if (is_bound && sigprocmask(SIG_SETMASK, mask, NULL) == 0) {
-        (void)execvp(argv[0], argv);
+        (void)execvpe(argv[0], argv, environment);
     }
     const int err = errno;
     (void)dprintf(STDERR_FILENO, "quorate lock: cannot run %s: %s\n", argv[0], strerror(err));
@@ -143,7 +146,7 @@ uint64_t leased_job_ms(const struct leased_job *job, enum lease_stage stage)
     return job->lease_ms * stage / 12;
 }
 
-bool leased_job_start(struct leased_job *job, char *const *argv)
+bool leased_job_start(struct leased_job *job, char *const *argv, char *const *environment)
 {
     (void)sigemptyset(&job->signals);
     (void)sigaddset(&job->signals, SIGCHLD);
@@ -167,7 +170,7 @@ bool leased_job_start(struct leased_job *job, char *const *argv)
     }
     job->group = fork();
     if (job->group == 0) {
-        run_command(argv, ends, &mask);
+        run_command(argv, environment, ends, &mask);
     }
     if (job->group < 0) {
         return false;

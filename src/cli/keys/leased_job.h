@@ -44,7 +44,7 @@ struct leased_job {
 uint64_t leased_job_ms(const struct leased_job *job, enum lease_stage stage);
 /* Starts the command, which exits with 126 or 127 if it cannot be run. A process can start only one
  * job, and keeps its descriptors and signal mask until it exits. Returns false with errno set. */
-bool leased_job_start(struct leased_job *job, char *const *argv);
+bool leased_job_start(struct leased_job *job, char *const *argv, char *const *environment);
 /* Waits up to `timeout_ms`. Returns true if the group is empty, and must then not be called again.
  */
 bool leased_job_wait(struct leased_job *job, int timeout_ms);

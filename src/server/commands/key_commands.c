@@ -6,6 +6,7 @@
 #include "cli/keys/key_lists.h"
 #include "cli/keys/key_lock.h"
 #include "server/commands/commands.h"
+#include "server/program.h"
 
 #include <string.h>
 #include <unistd.h>
@@ -280,7 +281,8 @@ static enum cli_exit run_lock(const struct options *options, const struct cluste
                                          .wait_ms = options_is_set(options, "wait-s")
                                                         ? options_number(options, "wait-s") * 1000
                                                         : UINT64_MAX,
-                                         .argv = options->rest};
+                                         .argv = options->rest,
+                                         .environment = program_start_environment()};
     return (enum cli_exit)key_lock_run(client, options_text(options, "keyspace"), &terms);
 }
 

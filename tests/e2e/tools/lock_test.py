@@ -64,6 +64,22 @@ def status():
     equal(resp(cluster.resp(1), "EXISTS", "a"), 0)
 
 
+@case("the command gets the caller's environment, without the password from a file")
+def environment():
+    password = new_directory() / "password"
+    password.write_text("a long enough password\n")
+    with Serve(1, ["--admin-password-file", password]) as closed:
+        closed.start_all()
+        code, out, err = run([QUORATE, "lock", "e", "--url", f"redis://127.0.0.1:{closed.resp(1)}",
+                              "--", "env"],
+                             env={"QUORATE_USER": "admin", "QUORATE_PASSWORD_FILE": str(password),
+                                  "FENCING_TOKEN": "of an outer lock"})
+    equal(code, 0, err)
+    equal(sorted(line for line in out.splitlines()
+                 if line.startswith(("QUORATE_PASSWORD", "FENCING_TOKEN"))),
+          ["FENCING_TOKEN=1", f"QUORATE_PASSWORD_FILE={password}"])
+
+
 @case("commands under one lock run one after another, in the order of their tokens")
 def exclusion():
     directory = new_directory()
