@@ -105,6 +105,18 @@ static bool is_due(struct read_round *round,
     return is_late && (place->answered < place->asked || round->is_short);
 }
 
+/* Whether merging the answer of `other` into that of `place` would add nothing. Two plain versions
+ * do not merge: the newer one stays as it is. */
+static bool includes(const struct read_place *place, const struct read_place *other)
+{
+    if (!version_exists(&place->version) || !version_exists(&other->version)) {
+        return !version_exists(&other->version);
+    }
+    return place->is_plain && other->is_plain
+               ? version_compare(&place->version, &other->version) >= 0
+               : vector_dominates(&place->state, &other->state);
+}
+
 /* Merges into this node's replica the parts of a CRDT that only other answers have. */
 static bool take_in(struct read_round *round,
                     const struct holders *holders,
@@ -114,8 +126,7 @@ static bool take_in(struct read_round *round,
     struct read_place *own = holders->count > 0 ? place_of(round, holders->members[0].node) : NULL;
     for (size_t i = 0; own != NULL && i < round->place_count; i++) {
         struct read_place *place = &round->places[i];
-        if (place == own || !version_exists(&place->version) ||
-            (version_exists(&own->version) && vector_dominates(&own->state, &place->state))) {
+        if (includes(own, place)) {
             continue;
         }
         if (!place->has_value) {
@@ -183,7 +194,7 @@ static bool has_had(const struct read_round *round, const struct read_answer *an
     if (!version_exists(&answer->version) && version_is_empty_copy(&round->chosen)) {
         return version_was_applied(&round->chosen, answer->applied);
     }
-    if (round->is_merged) {
+    if (round->is_merged && (answer->state != NULL || !round->is_chosen_plain)) {
         const bool is_there = version_exists(&answer->version) && answer->state != NULL;
         return vector_dominates(is_there ? answer->state : answer->applied, &round->chosen_state);
     }
@@ -223,6 +234,7 @@ bool read_round_answered(struct read_round *round, const struct read_answer *ans
     if (is_new) {
         place->version = answer->version;
         place->has_value = answer->has_value;
+        place->is_plain = answer->state == NULL;
         place->state = answer->state != NULL
                            ? *answer->state
                            : (struct vector){.count = 1, .entries = {answer->version.dot}};
@@ -257,8 +269,7 @@ static const struct read_place *fullest_answer(const struct read_round *round)
         const struct read_place *place = &round->places[i];
         bool is_full = version_exists(&place->version);
         for (size_t k = 0; k < round->place_count && is_full; k++) {
-            is_full = !version_exists(&round->places[k].version) ||
-                      vector_dominates(&place->state, &round->places[k].state);
+            is_full = includes(place, &round->places[k]);
         }
         if (is_full) {
             return place;
@@ -278,6 +289,7 @@ static bool find_fullest(struct read_round *round, struct version *out_version)
     }
     const bool is_dead = vector_dominates(&round->lack, &fullest->state);
     round->chosen_state = fullest->state;
+    round->is_chosen_plain = fullest->is_plain;
     *out_version = is_dead ? (struct version){0} : fullest->version;
     return true;
 }
@@ -286,7 +298,7 @@ static bool holds(const struct read_round *round,
                   const struct read_place *place,
                   const struct version *version)
 {
-    if (place->answered == 0 || !round->is_merged) {
+    if (place->answered == 0 || !round->is_merged || (place->is_plain && round->is_chosen_plain)) {
         return place->answered != 0 && dot_compare(place->version.dot, version->dot) == 0;
     }
     return version_exists(&place->version) == version_exists(version) &&

@@ -61,6 +61,7 @@ struct read_place {
     struct vector state;    /* That version's `seen` vector, if it is a CRDT. */
     uint64_t taken_in_at_ms;
     bool has_value;
+    bool is_plain;  /* That version is not a CRDT. */
     bool is_wanted; /* Ask the replica for the value at once. */
     bool is_told;   /* A write-back was sent. */
     bool holds;     /* The replica has the chosen version, or has had a newer one. */
@@ -77,6 +78,7 @@ struct read_round {
     bool is_merged;       /* The value is a CRDT. */
     bool is_split;        /* No answer includes all the others. */
     bool is_chosen;
+    bool is_chosen_plain; /* Some answers are CRDTs, but the chosen one is not. */
     struct version chosen;
     struct vector chosen_state; /* The chosen CRDT's `seen` vector. */
     node_id source; /* The node whose answer has the value; NODE_NONE for a tombstone or no key. */

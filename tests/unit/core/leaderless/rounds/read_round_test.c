@@ -386,3 +386,35 @@ TEST(too_few_live_replicas_refuse_a_read)
            Q_EUNAVAILABLE);
     EXPECT(read_round_begin(&round, LEADERLESS_ONE, 5, &no_token, &holders, DEADLINE) == Q_OK);
 }
+
+/* Answers the last question with a value, from a replica whose V covers nothing. */
+static void answer_row(struct read_round *round, node_id node, struct dot dot, bool is_merged)
+{
+    const struct vector state = {.count = 1, .entries = {dot}};
+    const struct read_answer answer = {.node = node,
+                                       .number = round->places[node - 1].asked,
+                                       .map_version = 1,
+                                       .applied = &(struct vector){0},
+                                       .version.dot = dot,
+                                       .state = is_merged ? &state : NULL,
+                                       .has_value = true};
+    read_round_answered(round, &answer);
+}
+
+/* Merging the older plain version into the newer one would change nothing, however often. */
+TEST(a_plain_version_includes_an_older_one_beside_a_crdt)
+{
+    const struct holders holders = live_holders(3);
+    const struct dot newest = {50, 1};
+    struct read_round round = begun(LEADERLESS_ALL, &no_token, &holders);
+    EXPECT_ASKED(&round, &holders, 0, "1+23");
+    answer_row(&round, 1, newest, false);
+    answer_row(&round, 2, (struct dot){20, 2}, false);
+    answer_row(&round, 3, (struct dot){30, 1}, true);
+    EXPECT(read_round_decide(&round, &holders, 0) == READ_WAITS);
+    EXPECT_ASKED(&round, &holders, 0, "2!3!");
+    answer_row(&round, 2, newest, false);
+    answer_row(&round, 3, newest, true);
+    EXPECT(read_round_decide(&round, &holders, 0) == READ_DONE);
+    EXPECT(round.chosen.dot.hlc == 50 && round.source == 1);
+}
