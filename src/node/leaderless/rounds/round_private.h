@@ -64,6 +64,7 @@ struct round {
     hlc_time expires;
     hlc_time after; /* Writes: the timestamp must exceed this, from the context or query phase. */
     struct payload *record;  /* Writes: the record as logged. */
+    struct payload *whole;   /* CRDT writes: the stored value, once a joining replica needs it. */
     uint64_t record_sent_ms; /* Writes: when it last went to a joining replica; 0 = never. */
     struct write_round write;
     enum query_stage past_stage;
@@ -91,6 +92,7 @@ struct round {
  * has ended and was freed. */
 bool round_advance_write(struct round *round);
 bool round_advance_read(struct round *round);
+void round_take_confirmation(struct round *round, struct write_confirm confirm);
 /* Sends the reply to a successful write. */
 void round_end_write(struct round *round);
 

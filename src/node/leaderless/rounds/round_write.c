@@ -2,6 +2,7 @@
  * replicas to confirm it as its consistency level requires. */
 #include "base/err.h"
 #include "base/mark.h"
+#include "db/machine/versions.h"
 #include "db/reply.h"
 #include "node/leaderless/hints/hints.h"
 #include "node/leaderless/private.h"
@@ -163,17 +164,42 @@ static bool begin_write(struct round *round,
     return written == WRITTEN;
 }
 
-/* Sends a CONFIRM request. A joining replica gets no stream of writes, so its request carries the
+/* Returns the record that brings the write to a replica ahead of its stream, or NULL. A CRDT delta
+ * that is merged out of order would make the value claim the origin's earlier writes. So a joining
+ * replica, which a quorum may need, gets the whole value instead, and any other gets nothing. */
+static const struct payload *record_for(struct round *round, const struct holder *holder)
+{
+    if (!leaderless_record_merges(payload_bytes(round->record))) {
+        return !holder->is_now || (round->copy.spreads && holder->is_live) ? round->record : NULL;
+    }
+    if (holder->is_now || !holder->is_next) {
+        return NULL;
+    }
+    if (round->whole == NULL) {
+        struct machine *machine = &round_replica(round)->machine;
+        struct stored_version stored;
+        const int err = stored_read(machine, round->key, &stored);
+        if (err != Q_OK) {
+            node_check_read(round->shards->ctx, err);
+            return NULL;
+        }
+        /* The write has been applied here. If its key was purged since, all replicas have it. */
+        if (version_exists(&stored.record.version)) {
+            round->whole = round_encode_record(&stored.record);
+        }
+        stored_release(machine, &stored);
+    }
+    return round->whole;
+}
+
+/* Sends a CONFIRM request. A joining replica gets no stream of writes, so its request carries a
  * record, which was last sent at `sent_ms`. So does that of a write that spreads, which cannot wait
- * for a stream that is behind, unless it is a CRDT delta: merged out of order, that would make the
- * value claim the origin's earlier writes. */
+ * for a stream that is behind. */
 static void ask_to_confirm(struct round *round, const struct holder *holder, uint64_t sent_ms)
 {
-    const bool sends_record =
-        !holder->is_now || (round->copy.spreads && holder->is_live &&
-                            !leaderless_record_merges(payload_bytes(round->record)));
-    if (sends_record) {
-        if (!resend_admit(round->shards->links, holder->node, sent_ms, round->record->size)) {
+    const struct payload *record = record_for(round, holder);
+    if (record != NULL) {
+        if (!resend_admit(round->shards->links, holder->node, sent_ms, record->size)) {
             return;
         }
         /* Retries to a dead replica must not prolong the wait of a live one. */
@@ -187,7 +213,7 @@ static void ask_to_confirm(struct round *round, const struct holder *holder, uin
         .request = round->number,
         .dot = round->write.dot,
         .key = round->key,
-        .record = sends_record ? payload_bytes(round->record) : bytes_of(NULL, 0),
+        .record = record != NULL ? payload_bytes(record) : bytes_of(NULL, 0),
     };
     (void)leaderless_send(round->shards, holder->node, round->request->group, &message, 0);
 }
@@ -227,6 +253,16 @@ static void call_on_peers(struct round *round,
     }
     leaderless_replica_send_now(replica, expects_receipts ? awaited_level(round) : LEADERLESS_ALL);
     round->is_streamed = true;
+}
+
+void round_take_confirmation(struct round *round, struct write_confirm confirm)
+{
+    /* A whole value is confirmed under the dot of its newest write, which may be a later one. */
+    if (round->whole != NULL &&
+        dot_compare(confirm.dot, leaderless_record_dot(payload_bytes(round->whole))) == 0) {
+        confirm.dot = round->write.dot;
+    }
+    write_round_confirmed(&round->write, &confirm);
 }
 
 void round_end_write(struct round *round)

@@ -136,6 +136,7 @@ void round_drop(struct node_request *request)
     hash_link_remove(&round->id_link);
     hash_link_remove(&round->time_link);
     payload_unref(round->record);
+    payload_unref(round->whole);
     for (size_t i = 0; i < REPLICAS_MAX && !round->is_write; i++) {
         drop_answer(round, i);
     }
@@ -560,7 +561,7 @@ struct round *round_find(const struct leaderless_shards *shards, uint64_t number
 static void on_confirmation(struct round *round, const struct write_confirm *confirm)
 {
     if (round != NULL && round->is_write && round->is_begun) {
-        write_round_confirmed(&round->write, confirm);
+        round_take_confirmation(round, *confirm);
         advance_round(round);
     }
 }

@@ -252,6 +252,70 @@ TEST(what_a_new_replica_answered_before_it_had_the_state_does_not_count_after_th
     loose_close();
 }
 
+#define MEMBER "the member under test"
+
+static node_id joiner;
+static node_id lagger;
+
+/* Only the joiner can tell the lagger of MEMBER. */
+static enum world_verdict withhold_member(struct world *of, const struct world_message *sent)
+{
+    const bool names_member = memmem(sent->body, sent->size, MEMBER, sizeof MEMBER - 1) != NULL;
+    return names_member && sent->to == lagger && sent->from != joiner ? WORLD_DROP
+                                                                      : drop_across_gap(of, sent);
+}
+
+/* The set "k" has one member. The joiner fetches no state, and quorums need it, because the lagger
+ * is cut off from the replica that is returned. */
+static node_id open_with_empty_joiner(void)
+{
+    loose_open(4, 3, 1);
+    const struct cluster_members old = shard_now()->replicas;
+    lagger = old.nodes[1];
+    joiner = outsider();
+    REQUIRE(loose_run(old.nodes[0], OP_SADD, LEVEL_ALL, "k", "first")->integer == 1);
+    gap.ends = UINT32_C(1) << joiner;
+    gap.others = ~gap.ends;
+    world.judge = withhold_member;
+    move_to((node_id[]){old.nodes[0], lagger, joiner}, 3);
+    root_run_for(&world, 50);
+    struct leaderless_replica *replica =
+        groups_leaderless(loose_node(joiner)->groups, loose_shard());
+    REQUIRE(replica != NULL && !leaderless_has_state(replica));
+    transfer_stop(replica);
+    replica->transfer_at_ms = UINT64_MAX;
+    gap.ends = UINT32_C(1) << lagger;
+    gap.others = UINT32_C(1) << old.nodes[0];
+    return old.nodes[0];
+}
+
+TEST(a_joining_replica_does_not_answer_with_a_part_of_a_set)
+{
+    const node_id writer = open_with_empty_joiner();
+    REQUIRE(loose_run(writer, OP_SADD, LEVEL_QUORUM, "k", MEMBER)->integer == 1);
+    const struct reply_item *count = loose_run(lagger, OP_SCARD, LEVEL_QUORUM, "k", NULL);
+    EXPECT(count->kind == REPLY_INTEGER && count->integer == 2);
+    loose_close();
+}
+
+TEST(a_joining_replica_confirms_a_write_with_a_value_that_has_later_ones)
+{
+    static struct answer earlier;
+    const node_id writer = open_with_empty_joiner();
+    const struct bytes args[] = {bytes_of_text("k"), bytes_of_text(MEMBER)};
+    const struct request add = {
+        .op = OP_SADD, .level = LEVEL_QUORUM, .keyspace = loose, .args = args, .arg_count = 2};
+    const struct bytes later_args[] = {args[0], bytes_of_text("later")};
+    struct request later = add;
+    later.args = later_args;
+    answer_ask(&world, writer, &earlier, add, 1000);
+    answer_ask(&world, writer, &answer, later, 1000);
+    answer_wait(&world, &earlier);
+    answer_wait(&world, &answer);
+    EXPECT(earlier.item.kind == REPLY_INTEGER && answer.item.kind == REPLY_INTEGER);
+    loose_close();
+}
+
 static void replace_stopped(const struct world_place *place, struct node_options *options)
 {
     (void)place;
