@@ -123,12 +123,22 @@ static void check_host(struct host *host, bool serves_refill)
         world->log_retained = retained;
     }
     const uint64_t limit = find_limit(host, retained, serves_refill);
-    log->excess_count = retained > limit ? log->excess_count + can_delete : 0;
+    const bool was_within = log->has_trimmed && log->limit <= limit;
+    log->excess_count = retained > limit && !was_within ? log->excess_count + can_delete : 0;
+    log->has_trimmed = false;
+    log->limit = limit;
     if (log->excess_count > EXCESS_SAMPLES_MAX) {
         violation_report(&world->violation, "retained_log",
                          "node %u retains %llu bytes of log, limit %llu", host->id,
                          (unsigned long long)retained, (unsigned long long)limit);
     }
+}
+
+/* Samples and trims are both periodic, so every sample may come just before a trim. */
+void retained_log_note_job(struct host *host)
+{
+    struct retained_log *log = &host->retained_log;
+    log->has_trimmed |= wal_stats(node_wal(host->node->ctx)).retained_bytes <= log->limit;
 }
 
 void retained_log_sample(struct world *world)

@@ -10,8 +10,10 @@
 #ifndef Q_SIM_AUDIT_RETAINED_LOG_H
 #define Q_SIM_AUDIT_RETAINED_LOG_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
+struct host;
 struct world;
 
 /* The checker's state for one machine. */
@@ -20,7 +22,12 @@ struct retained_log {
     uint64_t refill_until_us; /* Peers may treat this node as catching up until then. */
     uint64_t snapshot_at_us;  /* When the node last answered a snapshot's sender; 0 = never. */
     uint32_t excess_count;    /* Samples in a row that were over the limit. */
+    bool has_trimmed;         /* It has been within the limit since the last sample. */
+    uint64_t limit;           /* At that sample. */
 };
+
+/* Call after each of the node's log jobs, which delete the segments that it has trimmed. */
+void retained_log_note_job(struct host *host);
 
 /* Updates each machine's state, and reports a node that stays over its limit. */
 void retained_log_sample(struct world *world);

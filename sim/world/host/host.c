@@ -8,6 +8,7 @@
 #include "node/groups/groups.h"
 #include "node/links/channels.h"
 #include "node/links/peer_message.h"
+#include "sim/audit/retained_log.h"
 #include "sim/fault/snapshot_corruption.h"
 #include "sim/fault/stranded_writes.h"
 #include "sim/workload/mixed/mixed.h"
@@ -461,6 +462,7 @@ void host_log(struct host *host, const struct event *event)
     trace_sync(host, result);
     host->log_is_busy = false;
     node_log_done(host->node, result);
+    retained_log_note_job(host);
     pacer_note_sync(node_pacer(host->node->ctx), env_monotonic_ms(host),
                     host->world->now_us - host->log_started_us);
     slow_disk_note_write(host->node->control, host->world->now_us - host->log_started_us);
