@@ -2,10 +2,23 @@
 
 #include "base/err.h"
 #include "db/machine/versions.h"
+#include "node/context/context.h"
 #include "node/control/map/handover.h"
 #include "node/groups/groups.h"
 #include "node/leaderless/shards.h"
 #include "sim/dialect/hosts.h"
+
+/* Whether the host's map has moved the key's shard to a single other node. */
+static bool has_one_heir(struct testbed *bed, node_id place, uint32_t key)
+{
+    const struct node *node = testnet_node(&bed->testnet, place);
+    struct buf name = {0};
+    const struct cluster_shard *shard =
+        hosts_map(bed, place) != NULL ? losses_find_shard(bed, node->ctx, key, &name) : NULL;
+    buf_deinit(&name);
+    return shard != NULL && shard->replicas.count == 1 &&
+           shard->replicas.nodes[0] != node->ctx->self;
+}
 
 /* A replica that is being filled, or that has passed its data to others, may be deleted. */
 static struct kept_version read_version(struct testbed *bed, node_id place, uint32_t key)
@@ -51,7 +64,10 @@ void kept_data_note_key(struct testbed *bed, uint32_t key)
         if (!handover_is_pending(node->control) && !handover_has_set_aside(node->control)) {
             *disk = (struct kept_version){0};
         }
-        keep_newer(disk, read_version(bed, place, key));
+        const struct kept_version version = read_version(bed, place, key);
+        if (dot_compare(version.stamp, bed->kept.passed_on[place][key]) != 0) {
+            keep_newer(disk, version);
+        }
         keep_newer(&bed->kept.owed[key], *disk);
     }
 }
@@ -67,9 +83,16 @@ void kept_data_destroy(struct testbed *bed, node_id place)
 {
     kept_data_note_all(bed);
     for (uint32_t key = 0; key < ROUND_KEYS; key++) {
+        const struct dot lost = bed->kept.disks[place][key].stamp;
         bed->kept.disks[place][key] = bed->kept.owed[key] = (struct kept_version){0};
         for (node_id other = 1; other <= TESTBED_HOSTS; other++) {
-            keep_newer(&bed->kept.owed[key], bed->kept.disks[other][key]);
+            struct kept_version *disk = &bed->kept.disks[other][key];
+            if (lost.hlc != 0 && dot_compare(disk->stamp, lost) == 0 &&
+                has_one_heir(bed, other, key)) {
+                bed->kept.passed_on[other][key] = lost;
+                *disk = (struct kept_version){0};
+            }
+            keep_newer(&bed->kept.owed[key], *disk);
         }
     }
 }

@@ -6,6 +6,9 @@
  * lowers that debt, to the newest version on the other disks. So no removal excuses a lost write or
  * an undone deletion. A value keeps the stamp with which it was first read, so that storing it
  * again under a later one does not pass for a later write.
+ *
+ * A move ends before the old replica is deleted. If a shard's only replica is destroyed in between,
+ * the old one cannot know that, so it does not owe the versions that it had passed on.
  */
 #ifndef Q_SIM_DIALECT_KEPT_DATA_H
 #define Q_SIM_DIALECT_KEPT_DATA_H
@@ -25,7 +28,8 @@ struct kept_version {
 struct kept_data {
     struct kept_version disks[SIM_NODES_MAX + 1][ROUND_KEYS]; /* By host, as last read. */
     struct kept_version owed[ROUND_KEYS];
-    struct kept_version first_read[ORDER_OPS_MAX]; /* By value, modulo the length. */
+    struct dot passed_on[SIM_NODES_MAX + 1][ROUND_KEYS]; /* To a replica that was destroyed. */
+    struct kept_version first_read[ORDER_OPS_MAX];       /* By value, modulo the length. */
 };
 
 /* Reads the key on all hosts that run. */
