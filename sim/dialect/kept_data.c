@@ -2,7 +2,7 @@
 
 #include "base/err.h"
 #include "db/machine/versions.h"
-#include "node/context/context.h"
+#include "node/context/facts.h"
 #include "node/control/map/handover.h"
 #include "node/groups/groups.h"
 #include "node/leaderless/shards.h"
@@ -17,7 +17,7 @@ static bool has_one_heir(struct testbed *bed, node_id place, uint32_t key)
         hosts_map(bed, place) != NULL ? losses_find_shard(bed, node->ctx, key, &name) : NULL;
     buf_deinit(&name);
     return shard != NULL && shard->replicas.count == 1 &&
-           shard->replicas.nodes[0] != node->ctx->self;
+           shard->replicas.nodes[0] != node_self(node->ctx);
 }
 
 /* A replica that is being filled, or that has passed its data to others, may be deleted. */
