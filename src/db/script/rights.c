@@ -138,7 +138,7 @@ static const char *find_refusal(const struct request *script,
         if (keys.size > 0 && (!access_has_keys_of(keys, command, args, arg_count) ||
                               (reads_any_key && !access_allows_all_keys(keys, KEY_ACCESS_READ)))) {
             closest = closest > 1 ? closest : 1;
-        } else if (publishes && !may_publish(script, keys, channels, args[1])) {
+        } else if (publishes && arg_count > 1 && !may_publish(script, keys, channels, args[1])) {
             closest = 2;
         } else {
             return NULL;
