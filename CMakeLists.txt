@@ -1,6 +1,6 @@
 # Quorate's build: one static library per room (ARCHITECTURE.md), two programs, and the tests.
 cmake_minimum_required(VERSION 3.25)
-project(quorate VERSION 0.7.0 LANGUAGES C)
+project(quorate VERSION 0.8.0 LANGUAGES C)
 if(NOT CMAKE_SYSTEM_NAME STREQUAL "Linux")
   message(FATAL_ERROR "Quorate runs only on Linux; use the image (docs/guide/containers.md)")
 endif()

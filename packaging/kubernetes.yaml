@@ -122,7 +122,7 @@ spec:
               fi
               while is_held; do sleep 1; done
             - maintenance
-          image: "quorate:0.7.0"
+          image: "quorate:0.8.0"
           resources:
             limits:
               memory: 1Gi
@@ -172,7 +172,7 @@ spec:
         - name: quorate
           args:
             - serve
-          image: "quorate:0.7.0"
+          image: "quorate:0.8.0"
           resources:
             limits:
               memory: 1Gi
@@ -292,7 +292,7 @@ spec:
           containers:
             - name: backup
               args: [backup, "/var/lib/quorate/backups", --keep, "7"]
-              image: "quorate:0.7.0"
+              image: "quorate:0.8.0"
               resources:
                 limits:
                   memory: 256Mi

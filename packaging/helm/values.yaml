@@ -4,7 +4,7 @@
 # For a parent chart's `condition`. This chart does not read it.
 enabled: true
 
-image: quorate:0.7.0
+image: quorate:0.8.0
 imagePullSecrets: []
 
 # The number of nodes, at least 3. Change it with `helm upgrade`, which drains the nodes that leave.
