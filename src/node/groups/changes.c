@@ -12,8 +12,9 @@
 
 #include <stdlib.h>
 
-/* A block is full at this size. Blocks are small, because each is forgotten as a whole. */
-#define BLOCK_SIZE ((size_t)32 * 1024)
+/* A block is full at this size. Blocks are small, because each is forgotten as a whole. The size is
+ * just below a power of two, so that the last entry rarely doubles the buffer. */
+#define BLOCK_SIZE ((size_t)31 * 1024)
 /* Bytes that a block takes besides its records. */
 #define BLOCK_OVERHEAD sizeof(struct change_block)
 
@@ -87,15 +88,28 @@ static void keep_within_limit(struct change_memory *memory)
     }
 }
 
+static void count_block(struct change_memory *memory, struct change_block *block)
+{
+    memory->bytes -= block->counted;
+    block->counted = BLOCK_OVERHEAD + block->records.capacity;
+    memory->bytes += block->counted;
+}
+
 /* Returns the block for the next record of entry `index`. An entry's records never span blocks. */
 static struct change_block *block_for(struct change_memory *memory,
                                       struct changes *changes,
                                       raft_index index)
 {
     struct list *newest = changes->blocks.previous;
-    if (newest != &changes->blocks &&
-        (buf_size(&block_at(newest)->records) < BLOCK_SIZE || changes->last == index)) {
-        return block_at(newest);
+    if (newest != &changes->blocks) {
+        struct buf *records = &block_at(newest)->records;
+        if (buf_size(records) < BLOCK_SIZE || changes->last == index) {
+            return block_at(newest);
+        }
+        /* The block is full, so its spare capacity goes back. */
+        records->capacity = records->end;
+        records->data = heap_realloc(records->data, records->capacity);
+        count_block(memory, block_at(newest));
     }
     struct change_block *block = heap_alloc(sizeof *block);
     block->owner = changes;
@@ -124,9 +138,7 @@ static void append_change(struct change_memory *memory,
     write_bytes(&w, change->key);
     Q_CHECK(!w.failed);
     buf_added(&block->records, size);
-    memory->bytes -= block->counted;
-    block->counted = BLOCK_OVERHEAD + block->records.capacity;
-    memory->bytes += block->counted;
+    count_block(memory, block);
 }
 
 void changes_add(struct groups *groups, struct changes *changes, const struct recent_change *change)

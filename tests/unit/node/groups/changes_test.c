@@ -1,5 +1,6 @@
 /* The change feed of a Raft shard. */
 #include "node/context/change_page.h"
+#include "node/groups/changes.h"
 #include "unit/node/router/caller.h"
 
 #include <stdio.h>
@@ -45,5 +46,31 @@ TEST(a_key_that_expires_in_the_entry_of_a_transaction_has_the_version_of_that_en
         EXPECT(event.version.hlc > last);
     }
     answer_deinit(&answer);
+    world_close(&world);
+}
+
+TEST(the_remembered_changes_fill_the_memory_that_they_may_take)
+{
+    enum { MEMORY_SIZE = 1024 * 1024, RECORD_HEAD_SIZE = 29 };
+    static const uint8_t key[5000];
+    static const size_t key_sizes[] = {20, sizeof key};
+    struct world world;
+    world_prepare(&world, 1);
+    world.options.changes_bytes_max = MEMORY_SIZE;
+    world_start(&world, 1);
+    struct groups *groups = world.places[1].node->groups;
+    struct changes changes;
+    changes_init(&changes);
+    for (size_t i = 0; i < sizeof key_sizes / sizeof key_sizes[0]; i++) {
+        const size_t fitting = MEMORY_SIZE / (RECORD_HEAD_SIZE + key_sizes[i]);
+        struct recent_change change = {.op = OP_SET, .key = bytes_of(key, key_sizes[i])};
+        changes_clear(groups, &changes);
+        for (change.index = 1; change.index <= 2 * fitting; change.index++) {
+            changes_add(groups, &changes, &change);
+        }
+        const uint64_t remembered = changes.last + 1 - changes.first;
+        EXPECT(remembered <= fitting && remembered >= fitting * 9 / 10);
+    }
+    changes_clear(groups, &changes);
     world_close(&world);
 }
