@@ -8,7 +8,6 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "base/prng.h"
-#include "compat/common/node/force_single_node.h"
 #include "db/reply.h"
 #include "db/transaction.h"
 #include "front/resp/commands/swap.h"
@@ -16,6 +15,7 @@
 #include "fuzz/session_replies.h"
 #include "harness/cluster_maps.h"
 #include "harness/fake_claims.h"
+#include "harness/fake_constants.h"
 #include "harness/fake_parts.h"
 #include "harness/fake_peers.h"
 #include "harness/fake_probe.h"
@@ -27,12 +27,9 @@
 #include "node/control/membership/join/joining.h"
 #include "node/control/rebalance/resharding.h"
 #include "node/leaderless/inspect/replica_status.h"
-#include "node/leaderless/storage/conflicts.h"
 #include "node/links/broadcast.h"
 #include "node/router/blocking/unblock.h"
-#include "node/router/cross_shard/stats.h"
 #include "node/router/map/map_change.h"
-#include "node/router/scan/scan.h"
 #include "unit/front/fake_assembly.h"
 #include "unit/front/fake_checkpoint.h"
 #include "unit/front/fake_health.h"
@@ -93,12 +90,6 @@ bool router_unblock(struct router *router, struct node_request *request, struct 
     router_cancel(node->parts.router, request);
     request_answer(request, reply_error_code(reply), reply);
     return true;
-}
-
-void router_resume_pipeline(struct router *router, struct pipeline *pipeline)
-{
-    (void)router;
-    (void)pipeline;
 }
 
 void router_cancel(struct router *router, struct node_request *request)
@@ -194,30 +185,6 @@ const char *node_keyspace_missing(const struct node_context *ctx,
     return "the keyspace was dropped";
 }
 
-/* The slot rule is the front's part; transactions across shards are the node's. */
-bool keyspace_crosses_shards(const struct cluster_keyspace *keyspace)
-{
-    (void)keyspace;
-    return false;
-}
-
-bool keyspace_has_slot_rule(const struct cluster_keyspace *keyspace)
-{
-    return keyspace_has_several_shards(keyspace);
-}
-
-struct cross_shard_stats node_cross_shard_stats(const struct router *router)
-{
-    (void)router;
-    return (struct cross_shard_stats){0};
-}
-
-void keyspace_note_cross_slot(struct router *router, keyspace_id id)
-{
-    (void)router;
-    (void)id;
-}
-
 void links_set_receiver(struct links *links, broadcast_receiver_fn receive, void *context)
 {
     struct fake_node *node = fake_of(links);
@@ -294,25 +261,6 @@ bool node_shard_view_of(const struct control *control,
     return true;
 }
 
-uint64_t node_command_memory(const struct node_context *ctx)
-{
-    (void)ctx;
-    return 0;
-}
-
-uint32_t node_request_timeout_ms(const struct node_context *ctx)
-{
-    (void)ctx;
-    return 5000;
-}
-
-int64_t node_random_cursor(const struct node_context *ctx, keyspace_id keyspace, uint64_t random)
-{
-    (void)ctx;
-    (void)keyspace;
-    return (int64_t)(random >> 2);
-}
-
 bool node_shard_view_has(const struct node_shard_view *view, node_id id)
 {
     return id <= view->replica_count;
@@ -376,43 +324,10 @@ bool node_sees_majority(const struct control *control)
     return true;
 }
 
-bool node_can_force_single(const struct node_context *ctx, node_id lost)
-{
-    (void)ctx;
-    (void)lost;
-    return false;
-}
-
-uint64_t node_former_cluster(const struct control *control)
-{
-    (void)control;
-    return 0;
-}
-
-bool node_is_outside(const struct control *control)
-{
-    (void)control;
-    return false;
-}
-
 bool node_is_up(const struct control *control, node_id id)
 {
     const struct fake_node *node = fake_of(control);
     return node_is_alive(node->parts.control, id);
-}
-
-bool node_is_cut_off(const struct control *control, node_id id)
-{
-    (void)control;
-    (void)id;
-    return false;
-}
-
-size_t node_broken_links(const struct control *control, const struct broken_link **out_links)
-{
-    (void)control;
-    *out_links = NULL;
-    return 0;
 }
 
 bool node_may_answer(const struct control *control, node_id id)
@@ -432,12 +347,6 @@ node_id node_ask_outdated(struct control *control, uint64_t version, uint64_t *a
     (void)version;
     (void)asked_at_ms;
     return NODE_NONE;
-}
-
-void node_load(const struct node *node, struct node_load *out_load)
-{
-    (void)node;
-    *out_load = (struct node_load){0};
 }
 
 size_t node_group_count(const struct groups *groups)
@@ -587,35 +496,6 @@ const struct node_event *node_event_at(const struct control *control, size_t pla
     return &events[place];
 }
 
-uint64_t node_conflict_total(const struct leaderless_shards *shards)
-{
-    (void)shards;
-    return 2;
-}
-
-size_t node_conflict_count(const struct leaderless_shards *shards)
-{
-    (void)shards;
-    return 1;
-}
-
-const struct node_conflict *node_conflict_at(const struct leaderless_shards *shards, size_t place)
-{
-    static const struct node_conflict conflict = {.keyspace = 1,
-                                                  .wall_ms = 1700000000000,
-                                                  .won_by = 2,
-                                                  .won_ms = 1699999999999,
-                                                  .lost_by = 3,
-                                                  .lost_ms = 1699999999998,
-                                                  .key_size = 1,
-                                                  .value_size = 3,
-                                                  .key = "k",
-                                                  .value = "old"};
-    (void)shards;
-    (void)place;
-    return &conflict;
-}
-
 uint64_t node_reshard_ms(const struct control *control, keyspace_id id)
 {
     (void)control;
@@ -632,18 +512,6 @@ void node_move_status(const struct control *control, struct node_move_status *ou
 {
     (void)control;
     *out_status = (struct node_move_status){.moving = 2, .misplaced = 1, .planned = 1};
-}
-
-void node_leaderless_status(const struct leaderless_shards *shards,
-                            size_t place,
-                            struct leaderless_status *out_status)
-{
-    (void)shards;
-    *out_status =
-        (struct leaderless_status){.group = (group_id)(place + 2),
-                                   .is_whole = place == 0,
-                                   .applied = {.count = 1, .entries = {{.hlc = 9, .origin = 3}}},
-                                   .last_writes = {7}};
 }
 
 void node_leaderless_summary(const struct leaderless_shards *shards,

@@ -2,17 +2,14 @@
 #ifndef Q_TESTS_UNIT_FRONT_FAKE_GROUPS_H
 #define Q_TESTS_UNIT_FRONT_FAKE_GROUPS_H
 
-#include "compat/common/node/force_single_node.h"
 #include "harness/fake_claims.h"
+#include "harness/fake_constants.h"
 #include "harness/fake_peers.h"
 #include "harness/fake_probe.h"
 #include "node/control/health/readiness.h"
 #include "node/control/map/events.h"
 #include "node/control/membership/join/joining.h"
 #include "node/control/rebalance/resharding.h"
-#include "node/leaderless/inspect/replica_status.h"
-#include "node/leaderless/storage/conflicts.h"
-#include "node/router/scan/scan.h"
 #include "unit/front/fake_health.h"
 #include "unit/front/fake_masters.h"
 #include "unit/front/fake_node.h" /* First, if somebody includes this one alone. */
@@ -51,13 +48,6 @@ bool node_shard_view_of(const struct control *control,
         }
     }
     return false;
-}
-
-int64_t node_random_cursor(const struct node_context *ctx, keyspace_id keyspace, uint64_t random)
-{
-    (void)ctx;
-    (void)keyspace;
-    return (int64_t)(random >> 2);
 }
 
 bool node_shard_view_has(const struct node_shard_view *view, node_id id)
@@ -102,43 +92,10 @@ uint64_t links_silent_ms(const struct links *links, node_id id)
                                                                                       : UINT64_MAX;
 }
 
-bool node_can_force_single(const struct node_context *ctx, node_id lost)
-{
-    (void)ctx;
-    (void)lost;
-    return false;
-}
-
-uint64_t node_former_cluster(const struct control *control)
-{
-    (void)control;
-    return 0;
-}
-
-bool node_is_outside(const struct control *control)
-{
-    (void)control;
-    return false;
-}
-
 bool node_is_up(const struct control *control, node_id id)
 {
     const struct fake_node *node = fake_of(control);
     return node_is_alive(node->parts.control, id);
-}
-
-bool node_is_cut_off(const struct control *control, node_id id)
-{
-    (void)control;
-    (void)id;
-    return false;
-}
-
-size_t node_broken_links(const struct control *control, const struct broken_link **out_links)
-{
-    (void)control;
-    *out_links = NULL;
-    return 0;
 }
 
 bool node_may_answer(const struct control *control, node_id id)
@@ -180,12 +137,6 @@ void node_ask_silent(struct control *control)
 {
     struct fake_node *node = fake_of(control);
     node->asked_silent++;
-}
-
-void node_load(const struct node *node, struct node_load *out_load)
-{
-    (void)node;
-    *out_load = (struct node_load){0};
 }
 
 size_t node_group_count(const struct groups *groups)

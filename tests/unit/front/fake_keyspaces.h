@@ -2,7 +2,6 @@
 #ifndef Q_TESTS_UNIT_FRONT_FAKE_KEYSPACES_H
 #define Q_TESTS_UNIT_FRONT_FAKE_KEYSPACES_H
 
-#include "node/router/cross_shard/stats.h"
 #include "unit/front/fake_node.h" /* First, if somebody includes this one alone. */
 
 #include <stdio.h>
@@ -86,30 +85,6 @@ const char *node_keyspace_missing(const struct node_context *ctx,
     (void)ctx;
     *out_error = ERROR_ERR;
     return id == KEYSPACE_NONE ? "no keyspace 0" : "the keyspace was dropped";
-}
-
-/* The slot rule is the front's part; transactions across shards are the node's. */
-bool keyspace_crosses_shards(const struct cluster_keyspace *keyspace)
-{
-    (void)keyspace;
-    return false;
-}
-
-bool keyspace_has_slot_rule(const struct cluster_keyspace *keyspace)
-{
-    return keyspace_has_several_shards(keyspace);
-}
-
-struct cross_shard_stats node_cross_shard_stats(const struct router *router)
-{
-    (void)router;
-    return (struct cross_shard_stats){0};
-}
-
-void keyspace_note_cross_slot(struct router *router, keyspace_id id)
-{
-    (void)router;
-    (void)id;
 }
 
 /* In slots as it should be; elsewhere the first letter says where a key is. */

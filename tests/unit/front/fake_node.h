@@ -151,12 +151,6 @@ bool router_unblock(struct router *router, struct node_request *request, struct 
     return true;
 }
 
-void router_resume_pipeline(struct router *router, struct pipeline *pipeline)
-{
-    (void)router;
-    (void)pipeline;
-}
-
 void router_cancel(struct router *router, struct node_request *request)
 {
     struct fake_node *node = fake_of(router);
@@ -179,18 +173,6 @@ void node_status(const struct node *node, struct node_status *out_status)
 void node_clock_status(const struct node *node, struct node_clock_status *out_status)
 {
     *out_status = fake_of(node)->status.clock;
-}
-
-uint64_t node_command_memory(const struct node_context *ctx)
-{
-    (void)ctx;
-    return 0;
-}
-
-uint32_t node_request_timeout_ms(const struct node_context *ctx)
-{
-    (void)ctx;
-    return 5000;
 }
 
 node_id node_self(const struct node_context *ctx)
