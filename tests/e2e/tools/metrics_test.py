@@ -15,6 +15,7 @@ import yaml
 import e2e_path  # noqa: F401
 from harness import (QUORATE, ROOT, Dev, Process, Resp, case, contains, equal, expect,
                      free_base_port, http_get, main, need, new_directory, run, wait_until)
+from helpers.doctor import wrong_findings
 
 dev = Dev(3, options=["--no-restart"])
 SAMPLE = re.compile(r'([a-z0-9_]+)(?:\{((?:[a-z]+="[^"\n]*",?)*)\})? (-?[\d.e+-]+)')
@@ -42,16 +43,14 @@ def page(node):
 
 
 def doctor(*wrong):
-    """Its report once just these (node, check) are wrong, as an election is for a moment. A slow
-    disk may be wrong besides: that is a fact about the machine."""
+    """Its report once just these (node, check) are wrong, as an election is for a moment."""
     def report():
         code, out, err = run([QUORATE, "doctor", "--http", f"127.0.0.1:{dev.http(1)}", "-o",
                               "json"])
-        told = json.loads(out)
-        found = sorted((finding["node"] or 0, finding["check"]) for finding in told["findings"]
-                       if finding["result"] == "wrong")
-        if [each for each in found if each[1] != "disk"] != list(wrong):
+        if sorted((each["node"] or 0, each["check"]) for each in wrong_findings(out)) != [*wrong]:
             raise ValueError(out)
+        told = json.loads(out)
+        found = any(finding["result"] == "wrong" for finding in told["findings"])
         equal(code, 1 if found else 0, out + err)
         contains(told["verdict"], "Something is wrong" if found else "Nothing is wrong")
         return told
@@ -257,8 +256,7 @@ def prometheus():
 @case("the doctor finds nothing wrong with a cluster that is well, and a node that is gone")
 def well_and_ill():
     told = doctor()
-    equal({finding["result"] for finding in told["findings"] if finding["check"] != "disk"}
-          - {"note"}, {"fine"})
+    equal({finding["result"] for finding in told["findings"]} - {"note", "wrong"}, {"fine"})
     equal(len({finding["node"] for finding in told["findings"]} - {None}), 3)
     brief, whole = (run([QUORATE, "doctor", "--http", f"127.0.0.1:{dev.http(1)}", *flags])[1]
                     for flags in ((), ("--all",)))
