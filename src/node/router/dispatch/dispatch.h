@@ -15,8 +15,6 @@ void request_redirect(struct router *router, struct node_request *request, struc
 void redirect_init(struct router *router);
 
 /* routing.c */
-/* Submits a request to one existing group, without the checks of router_submit. */
-void request_submit(struct router *router, struct node_request *request, group_id group);
 /* Takes the request of a PEER_FORWARD or PEER_FORWARD_ORDERED. */
 void requests_receive(struct router *router,
                       node_id from,
@@ -32,10 +30,12 @@ bool dispatch_group_gone(struct router *router, group_id group);
 void request_first_try(struct router *router, struct node_request *request);
 
 /* submit.c */
-/* The checks of router_submit that every request passes. Returns false if it has ended, or has gone
- * to its feature. */
+/* The checks of router_submit for a request that names no shard. Returns false if it has ended, or
+ * has gone to its feature. */
 bool dispatch_admit(struct router *router, struct node_request *request);
 /* router_submit for a request that never blocks. */
 void dispatch_submit(struct router *router, struct node_request *request);
+/* Submits a request to one existing group, without the checks of router_submit. */
+void request_submit(struct router *router, struct node_request *request, group_id group);
 
 #endif

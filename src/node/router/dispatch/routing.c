@@ -137,17 +137,6 @@ void requests_dispatch(struct router *router)
     }
 }
 
-Q_FLATTEN void request_submit(struct router *router, struct node_request *request, group_id group)
-{
-    const bool was_empty = list_is_empty(&router->routing);
-    if (request_enter(router, request, group)) {
-        request_first_try(router, request);
-    }
-    if (was_empty) {
-        requests_dispatch(router);
-    }
-}
-
 void requests_receive(struct router *router,
                       node_id from,
                       const struct peer_header *header,

@@ -26,20 +26,21 @@ static bool names_one_key(const struct request *request)
            !has_patterns && !op_has(request->op, COMMAND_OF_REPLICA);
 }
 
-Q_NOINLINE static void submit_to_one_shard(struct router *router, struct node_request *request)
+/* The checks for a request that names its shard. Returns false after refusing it. */
+Q_NOINLINE static bool shard_admits(struct router *router, struct node_request *request)
 {
     Q_CHECK(op_has(request->request.op, COMMAND_OF_SHARD));
     request->is_part = false;
     if (!keyspace_admits(router, request)) {
-        return;
+        return false;
     }
     if (cluster_map_shard(router->ctx->view.map, request->only_group) == NULL) {
         /* The shard's route may still exist, but is about to be freed. */
         request_refuse_unsubmitted(request, ERROR_TRYAGAIN,
                                    "the shard has gone: its keyspace was resharded");
-        return;
+        return false;
     }
-    request_submit(router, request, request->only_group);
+    return true;
 }
 
 /* Returns false after refusing a request that this node lacks the memory to copy. */
@@ -58,10 +59,6 @@ Q_NOINLINE static bool fits_in_memory(struct command_memory *memory, struct node
 
 bool dispatch_admit(struct router *router, struct node_request *request)
 {
-    if (request->only_group != CLUSTER_GROUP_ROOT) {
-        submit_to_one_shard(router, request);
-        return false;
-    }
     if (request->retry != NULL) {
         router->leaderless->submit_with_retry(router->leaderless_shards, request);
         return false;
@@ -85,30 +82,51 @@ bool dispatch_admit(struct router *router, struct node_request *request)
     return true;
 }
 
-static void place_request(struct router *router, struct node_request *request)
+/* Returns false if the request has ended, or has gone to its feature. */
+static bool place_request(struct router *router, struct node_request *request, group_id *out_group)
 {
+    if (request->only_group != CLUSTER_GROUP_ROOT) {
+        *out_group = request->only_group;
+        return shard_admits(router, request);
+    }
+    if (!dispatch_admit(router, request)) {
+        return false;
+    }
     const struct request *asked = &request->request;
-    group_id group = GROUP_SEVERAL;
     if (names_one_key(asked) && request->destination == KEYSPACE_NONE) {
-        group = node_group_of_key(router->ctx, asked->keyspace, asked->args[0]);
-    } else if (!request_crosses_keyspaces(request) && !cross_shard_is_needed(router, asked)) {
-        if ((op_has(asked->op, COMMAND_OF_SHARD) && census_submit(router, request)) ||
-            scatter_submit(router, request) || scan_submit(router, request)) {
-            return;
-        }
-        group = keyspace_group_of(router->ctx, asked);
+        *out_group = node_group_of_key(router->ctx, asked->keyspace, asked->args[0]);
+    } else if (request_crosses_keyspaces(request) || cross_shard_is_needed(router, asked)) {
+        *out_group = GROUP_SEVERAL;
+    } else if ((op_has(asked->op, COMMAND_OF_SHARD) && census_submit(router, request)) ||
+               scatter_submit(router, request) || scan_submit(router, request)) {
+        return false;
+    } else {
+        *out_group = keyspace_group_of(router->ctx, asked);
     }
     request->is_part = false;
-    request_submit(router, request, group);
+    return true;
 }
 
-Q_NOINLINE Q_FLATTEN void dispatch_submit(struct router *router, struct node_request *request)
+/* Takes the group from `placed`, or finds it if that is NULL. */
+static void submit(struct router *router, struct node_request *request, const group_id *placed)
 {
-    const bool was_empty = list_is_empty(&router->routing);
-    if (dispatch_admit(router, request)) {
-        place_request(router, request);
+    const bool was_empty = list_is_empty(&router->routing); /* See dispatch_queue.h. */
+    group_id group = placed != NULL ? *placed : GROUP_SEVERAL;
+    if ((placed != NULL || place_request(router, request, &group)) &&
+        request_enter(router, request, group)) {
+        request_first_try(router, request);
     }
     if (was_empty) {
         requests_dispatch(router);
     }
+}
+
+Q_NOINLINE Q_FLATTEN void dispatch_submit(struct router *router, struct node_request *request)
+{
+    submit(router, request, NULL);
+}
+
+Q_FLATTEN void request_submit(struct router *router, struct node_request *request, group_id group)
+{
+    submit(router, request, &group);
 }
