@@ -12,7 +12,8 @@ void byte_queue_deinit(struct byte_queue *stream)
     *stream = (struct byte_queue){0};
 }
 
-void byte_queue_clear(struct byte_queue *stream)
+/* Discards the contents and clears `has_failed`. Keeps the memory unless it is large. */
+static void byte_queue_clear(struct byte_queue *stream)
 {
     if (stream->capacity > CAPACITY_KEPT) {
         byte_queue_deinit(stream);

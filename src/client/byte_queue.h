@@ -19,8 +19,6 @@ struct byte_queue {
 };
 
 void byte_queue_deinit(struct byte_queue *stream);
-/* Discards the contents and clears `has_failed`. Keeps the memory unless it is large. */
-void byte_queue_clear(struct byte_queue *stream);
 /* Returns the contents, valid until the next change. `data` is never NULL. */
 struct bytes byte_queue_bytes(const struct byte_queue *stream);
 /* Returns space for `size` more bytes, or NULL if out of memory. Call byte_queue_added with the

@@ -103,7 +103,9 @@ int calls_ask(struct quorate *db,
     return result;
 }
 
-char *calls_copy(struct quorate *db, struct quorate_bytes bytes)
+/* Returns a NUL-terminated copy, to be freed with quorate_free. If out of memory, sets the handle's
+ * error and returns NULL. */
+static char *calls_copy(struct quorate *db, struct quorate_bytes bytes)
 {
     char *copy = heap_try_alloc(bytes.size + 1);
     if (copy == NULL) {

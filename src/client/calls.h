@@ -25,8 +25,4 @@ int calls_ask(struct quorate *db,
               int type,
               struct quorate_reply **out_reply);
 
-/* Returns a NUL-terminated copy, to be freed with quorate_free. If out of memory, sets the handle's
- * error and returns NULL. */
-char *calls_copy(struct quorate *db, struct quorate_bytes bytes);
-
 #endif

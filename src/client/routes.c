@@ -38,7 +38,9 @@ static bool is_host(struct bytes host)
     return host.size > 0 && host.size <= ADDRESS_SIZE - sizeof "[]:65535";
 }
 
-uint16_t routes_place(struct routes *routes, struct bytes host, int64_t port)
+/* Returns the index of the place with that address, adding it if needed. Returns PLACE_NONE if the
+ * address is invalid or the table is full. */
+static uint16_t routes_place(struct routes *routes, struct bytes host, int64_t port)
 {
     char address[ADDRESS_SIZE];
     if (!is_host(host) || port < 1 || port > UINT16_MAX) {

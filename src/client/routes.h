@@ -55,9 +55,6 @@ struct routes {
 void routes_init(struct routes *routes);
 /* Adds the seed addresses in "host:port,host:port". Returns Q_OK, Q_EINVAL or Q_ETOOBIG. */
 int routes_seed(struct routes *routes, const char *addresses);
-/* Returns the index of the place with that address, adding it if needed. Returns PLACE_NONE if the
- * address is invalid or the table is full. */
-uint16_t routes_place(struct routes *routes, struct bytes host, int64_t port);
 /* Updates the table from a reply to CLUSTER SLOTS. Returns false, changing nothing, if the reply is
  * malformed. An empty reply is valid and means that the node does not know. */
 bool routes_learn(struct routes *routes, const struct quorate_reply *slots);

@@ -13,7 +13,8 @@ uint64_t calls_memory_max(const struct calls *calls)
     return min_nonzero(min_nonzero(own, logged), calls->evaluation->host->memory_max);
 }
 
-uint64_t calls_memory_held(const struct calls *calls)
+/* Returns the memory that the request holds between two commands. */
+static uint64_t calls_memory_held(const struct calls *calls)
 {
     const struct evaluation *evaluation = calls->evaluation;
     return calls->request_size +

@@ -62,8 +62,6 @@ void reply_samples_free(struct reply_samples *samples);
 /* call_memory.c: the memory of a whole request (db/machine/memory/meter.h). Returns the request's
  * limit; 0 = none. */
 uint64_t calls_memory_max(const struct calls *calls);
-/* Returns the memory that the request holds between two commands. */
-uint64_t calls_memory_held(const struct calls *calls);
 /* Whether the request's writes, its publications and `reply_size` more bytes can be logged and
  * applied. If not, the refusal replaces what `reply` has from `start` on. */
 bool calls_fit_memory(struct calls *calls, size_t reply_size, struct buf *reply, size_t start);

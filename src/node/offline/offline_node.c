@@ -31,9 +31,9 @@ static void no_log(void *context)
 }
 
 /* Reconstructs the options with which the cluster was formed. Everything else is in the
- * directory. */
-struct node_options *offline_node_options_new(const struct identity *identity,
-                                              uint64_t segment_size)
+ * directory. The caller owns the result. */
+static struct node_options *offline_node_options_new(const struct identity *identity,
+                                                     uint64_t segment_size)
 {
     struct node_options *options = heap_alloc(sizeof *options);
     *options = (struct node_options){

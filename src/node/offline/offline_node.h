@@ -17,9 +17,6 @@ struct offline_node {
     struct node *node; /* Owned. */
 };
 
-/* Returns the options that offline_node_open uses. The caller owns them. */
-struct node_options *offline_node_options_new(const struct identity *identity,
-                                              uint64_t segment_size);
 /* Starts the node. Returns Q_OK, or the error of node_start with a message in `error`. `identity`
  * is the directory's identity, and must belong to a cluster. */
 int offline_node_open(struct offline_node *jar,

@@ -40,8 +40,6 @@ void sharded_describe(size_t node_count, size_t shard_count, struct own_keyspace
 
 /* Returns NULL until the keyspace exists. */
 const struct cluster_keyspace *sharded_keyspace(const struct http_session *http);
-/* Returns the shard with a client's shard id, which is its index plus one, or NULL. */
-const struct cluster_shard *sharded_shard(const struct http_session *http, struct bytes id);
 
 /* Sends an answer, and takes ownership of `json`. All answers but 405 go through this function. */
 void sharded_answer(struct http_session *http, int status, json_t *json);

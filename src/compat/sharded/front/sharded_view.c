@@ -17,7 +17,8 @@
 
 /* --- Shards ----------------------------------------------------------------------------------- */
 
-const struct cluster_shard *sharded_shard(const struct http_session *http, struct bytes id)
+/* Returns the shard with a client's shard id, which is its index plus one, or NULL. */
+static const struct cluster_shard *sharded_shard(const struct http_session *http, struct bytes id)
 {
     const struct cluster_keyspace *keyspace = sharded_keyspace(http);
     const struct cluster_map *map = node_map(http->session->front->node->ctx);

@@ -175,7 +175,7 @@ static bool has_target(const struct change *change, const struct cluster_shard *
     return !change->command->has_marked || cluster_members_same(&guests, &shard->guests);
 }
 
-int change_target(struct change *change)
+static int change_target(struct change *change)
 {
     const struct cluster_command *command = change->command;
     int result = Q_OK;
@@ -238,7 +238,7 @@ static struct cluster_members who_must_drain(const struct change *change,
     return left;
 }
 
-int change_placed(struct change *change)
+static int change_placed(struct change *change)
 {
     const struct cluster_command *command = change->command;
     int result = Q_OK;

@@ -120,8 +120,6 @@ int change_reshard(struct change *change);
 int change_passed(struct change *change);
 int change_filled(struct change *change);
 int change_unseal(struct change *change);
-int change_target(struct change *change);
-int change_placed(struct change *change);
 int change_pin_leader(struct change *change);
 int change_evict_leaders(struct change *change);
 int change_masters(struct change *change);

@@ -137,8 +137,9 @@ bool http_options_take(struct http_session *http,
 
 /* --- Bodies --- */
 
-uint64_t http_options_value_max(const struct http_session *http,
-                                const struct cluster_keyspace *keyspace)
+/* Returns the largest value size that both the keyspace and this node allow. */
+static uint64_t http_options_value_max(const struct http_session *http,
+                                       const struct cluster_keyspace *keyspace)
 {
     const uint64_t here = http->session->front->value_size_max;
     return keyspace->value_size_max < here ? keyspace->value_size_max : here;

@@ -24,9 +24,6 @@ const struct cluster_keyspace *http_options_keyspace(struct http_session *http, 
 bool http_options_take(struct http_session *http,
                        const struct cluster_keyspace *keyspace,
                        struct node_request *request);
-/* Returns the largest value size that both the keyspace and this node allow. */
-uint64_t http_options_value_max(const struct http_session *http,
-                                const struct cluster_keyspace *keyspace);
 bool http_options_value_fits(struct http_session *http,
                              const struct cluster_keyspace *keyspace,
                              size_t size);

@@ -23,7 +23,9 @@ static bool has_dot_segment(struct bytes key)
     return false;
 }
 
-void http_key_encode(struct buf *out, struct bytes key)
+/* Appends the key percent-encoded for a path. A key with a segment "." or ".." has its dots and
+ * slashes encoded too, or a client would resolve it to another key. */
+static void http_key_encode(struct buf *out, struct bytes key)
 {
     percent_encode(out, key, has_dot_segment(key) ? "-_~:@" : "-._~:/@");
 }

@@ -11,9 +11,6 @@
 
 #include <jansson.h>
 
-/* Appends the key percent-encoded for a path. A key with a segment "." or ".." has its dots and
- * slashes encoded too, or a client would resolve it to another key. */
-void http_key_encode(struct buf *out, struct bytes key);
 /* Appends the encoded key in quotes. */
 void http_key_print(struct buf *out, struct bytes key);
 /* Returns the percent-encoded key as a JSON string, which the caller owns. */

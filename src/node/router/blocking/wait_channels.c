@@ -73,7 +73,10 @@ static void send_message(struct wait_channel *channel, struct wait_message messa
     }
 }
 
-void wait_channel_send(struct wait_channel *channel, enum wait_message_kind kind, uint64_t waiter)
+/* Sends a message that names a waiter, if the channel has a session. */
+static void wait_channel_send(struct wait_channel *channel,
+                              enum wait_message_kind kind,
+                              uint64_t waiter)
 {
     send_message(channel, (struct wait_message){.kind = kind, .waiter = waiter});
 }

@@ -153,8 +153,6 @@ node_id channel_leader_of_read(const struct router *router, const struct node_re
 void channel_join(struct waiter *waiter, group_id group, node_id leader);
 void channel_register(struct waiter *waiter);
 void channel_leave(struct waiter *waiter);
-/* Sends a message that names a waiter, if the channel has a session. */
-void wait_channel_send(struct wait_channel *channel, enum wait_message_kind kind, uint64_t waiter);
 void channels_receive(struct router *router, node_id from, const struct wait_message *message);
 void channels_leader_changed(struct router *router, group_id group, node_id leader);
 void channels_peer_lost(struct router *router, node_id peer);
