@@ -49,7 +49,7 @@ struct router *router_new(struct node_context *ctx, struct links *links, struct 
     censuses_init(router);
     map_changes_init(router);
     reservations_init(router);
-    router->raft_engine = heap_alloc(sizeof *router->raft_engine);
+    raft_engine_init(router);
     router->cross_shard = cross_shard_new(router);
     return router;
 }
@@ -57,23 +57,20 @@ struct router *router_new(struct node_context *ctx, struct links *links, struct 
 void router_free(struct router *router)
 {
     cross_shard_free(router->cross_shard);
-    reservations_deinit(router->reservations);
+    reservations_deinit(router);
     forwarding_deinit(router);
     lanes_deinit(router);
     attached_reads_deinit(router);
     async_read_deinit(router);
     key_stats_deinit(router);
     scripting_free(router->scripting);
-    buf_deinit(&router->raft_engine->spare_reply);
-    heap_free(router->fetching);
-    heap_free(router->long_runs);
-    heap_free(router->long_scripts);
-    heap_free(router->assemblies);
-    heap_free(router->scan_snapshots);
-    heap_free(router->censuses);
-    heap_free(router->map_changes);
-    heap_free(router->reservations);
-    heap_free(router->raft_engine);
+    long_runs_deinit(router);
+    long_scripts_deinit(router);
+    gather_memory_deinit(router);
+    scan_snapshots_deinit(router);
+    censuses_deinit(router);
+    map_changes_deinit(router);
+    raft_engine_deinit(router);
     heap_free(router);
 }
 

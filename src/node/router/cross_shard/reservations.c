@@ -307,11 +307,13 @@ void reservations_init(struct router *router)
     router->reservations->due_ms = UINT64_MAX;
 }
 
-void reservations_deinit(struct reservations *reservations)
+void reservations_deinit(struct router *router)
 {
+    struct reservations *reservations = router->reservations;
     for (struct list *link = reservations->all.next; link != &reservations->all;) {
         struct reservation *reservation = reservation_at(link);
         link = link->next;
         reservation_free(reservation);
     }
+    heap_free(reservations);
 }

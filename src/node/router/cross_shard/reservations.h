@@ -27,6 +27,6 @@ void reservations_join(struct router *router,
 void reservations_turn(struct router *router);
 void reservations_init(struct router *router);
 /* Call it after requests_stop. */
-void reservations_deinit(struct reservations *reservations);
+void reservations_deinit(struct router *router);
 
 #endif

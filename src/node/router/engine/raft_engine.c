@@ -4,6 +4,7 @@
 
 #include "base/inline.h"
 #include "base/mark.h"
+#include "base/os/heap.h"
 #include "db/machine/migration/slot_copy.h"
 #include "db/script/evaluate.h"
 #include "node/context/context.h"
@@ -216,3 +217,14 @@ const struct shard_engine RAFT_ENGINE = {
     .local_replica = local_replica,
     .inspect = inspect,
 };
+
+void raft_engine_init(struct router *router)
+{
+    router->raft_engine = heap_alloc(sizeof *router->raft_engine);
+}
+
+void raft_engine_deinit(struct router *router)
+{
+    buf_deinit(&router->raft_engine->spare_reply);
+    heap_free(router->raft_engine);
+}

@@ -20,6 +20,9 @@ struct raft_engine {
 /* The engine for Raft shards. Its `state` argument is the struct router. */
 extern const struct shard_engine RAFT_ENGINE;
 
+void raft_engine_init(struct router *router);
+void raft_engine_deinit(struct router *router);
+
 /* attached_serving.c */
 /* Serves one attached read that waits for this entry, into the batch's replies; a long read
  * continues on a snapshot. Returns false if there is none. */

@@ -142,6 +142,11 @@ void long_runs_init(struct router *router)
     list_init(&router->long_runs->all);
 }
 
+void long_runs_deinit(struct router *router)
+{
+    heap_free(router->long_runs);
+}
+
 void long_runs_stop(struct router *router)
 {
     while (!list_is_empty(&router->long_runs->all)) {

@@ -68,6 +68,7 @@ static inline struct long_run *long_run_at(struct list *link)
 }
 
 void long_runs_init(struct router *router);
+void long_runs_deinit(struct router *router);
 /* Call it after all requests have ended. */
 void long_runs_stop(struct router *router);
 void long_runs_turn(struct router *router);

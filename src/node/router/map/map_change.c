@@ -214,6 +214,11 @@ void map_changes_init(struct router *router)
     list_init(&router->map_changes->retries);
 }
 
+void map_changes_deinit(struct router *router)
+{
+    heap_free(router->map_changes);
+}
+
 void map_change_turn(struct router *router)
 {
     cross_slot_turn(router);

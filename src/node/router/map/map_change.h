@@ -58,6 +58,7 @@ void router_change_map_cancel(struct router *router, struct map_change *change);
 /* ---- called by the node ---- */
 
 void map_changes_init(struct router *router);
+void map_changes_deinit(struct router *router);
 /* Retries the changes that are due. */
 void map_change_turn(struct router *router);
 uint64_t map_change_deadline(const struct router *router);

@@ -175,6 +175,7 @@ void async_read_deinit(struct router *router)
     while (!list_is_empty(jobs)) {
         free_job(router, LIST_ITEM(jobs->next, struct job, link));
     }
+    heap_free(router->fetching);
 }
 
 bool async_read_follows(struct router *router,

@@ -534,6 +534,11 @@ void censuses_init(struct router *router)
     list_init(&router->censuses->all);
 }
 
+void censuses_deinit(struct router *router)
+{
+    heap_free(router->censuses);
+}
+
 void censuses_stop(struct router *router)
 {
     while (!list_is_empty(&router->censuses->all)) {

@@ -16,6 +16,7 @@
 bool census_submit(struct router *router, struct node_request *whole);
 
 void censuses_init(struct router *router);
+void censuses_deinit(struct router *router);
 void censuses_turn(struct router *router);
 uint64_t censuses_deadline(const struct router *router);
 /* Answers all censuses. */

@@ -385,6 +385,11 @@ void scan_snapshots_init(struct router *router)
     list_init(&router->scan_snapshots->all);
 }
 
+void scan_snapshots_deinit(struct router *router)
+{
+    heap_free(router->scan_snapshots);
+}
+
 void scan_snapshots_turn(struct router *router)
 {
     struct list *link = router->scan_snapshots->all.next;

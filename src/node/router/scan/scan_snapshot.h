@@ -35,6 +35,7 @@ void scan_snapshot_read(struct scan_snapshot *snapshot, struct node_request *pag
 void scan_snapshot_free(struct scan_snapshot *snapshot);
 
 void scan_snapshots_init(struct router *router);
+void scan_snapshots_deinit(struct router *router);
 void scan_snapshots_turn(struct router *router);
 uint64_t scan_snapshots_deadline(const struct router *router);
 void scan_snapshots_stop(struct router *router);

@@ -132,3 +132,8 @@ void gather_memory_init(struct router *router)
     router->assemblies = heap_alloc(sizeof *router->assemblies);
     list_init(&router->assemblies->all);
 }
+
+void gather_memory_deinit(struct router *router)
+{
+    heap_free(router->assemblies);
+}

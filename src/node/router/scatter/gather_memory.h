@@ -49,5 +49,6 @@ bool gather_memory_is_used(const struct router *router);
 /* Resumes all waiting replies, at shutdown. */
 void gather_memory_stop(struct router *router);
 void gather_memory_init(struct router *router);
+void gather_memory_deinit(struct router *router);
 
 #endif

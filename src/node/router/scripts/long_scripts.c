@@ -198,6 +198,11 @@ void long_scripts_init(struct router *router)
     list_init(&router->long_scripts->kills);
 }
 
+void long_scripts_deinit(struct router *router)
+{
+    heap_free(router->long_scripts);
+}
+
 size_t node_running_scripts(const struct router *router, struct running_script *out, size_t room)
 {
     const struct list *all = &router->long_runs->all;

@@ -30,6 +30,7 @@ struct preempted_script {
 };
 
 void long_scripts_init(struct router *router);
+void long_scripts_deinit(struct router *router);
 
 /* Returns the time and memory limits of the request's direct run. */
 struct script_slice long_scripts_direct_slice(const struct router *router,
