@@ -4,9 +4,23 @@
 #include "client/calls.h"
 #include "client/reply.h"
 
-static int fail_empty(struct quorate *db)
+/* As calls_ask, for the command `name` with these arguments. */
+static int ask_about_keys(struct quorate *db,
+                          const char *name,
+                          struct quorate_words arguments,
+                          const struct quorate_options *options,
+                          int type,
+                          struct quorate_reply **out_reply)
 {
-    return handle_fail(db, QUORATE_MISUSE, "there are no keys");
+    if (arguments.count == 0) {
+        return handle_fail(db, QUORATE_MISUSE, "there are no keys");
+    }
+    struct words words = {0};
+    words_add_text(&words, name);
+    for (size_t i = 0; i < arguments.count; i++) {
+        words_add(&words, arguments.words[i]);
+    }
+    return calls_ask(db, &words, options, type, out_reply);
 }
 
 int quorate_delete(struct quorate *db,
@@ -15,16 +29,9 @@ int quorate_delete(struct quorate *db,
                    const struct quorate_options *options,
                    uint64_t *out_deleted)
 {
-    struct words words = {0};
+    const struct quorate_words arguments = {keys, count};
     struct quorate_reply *reply = NULL;
-    if (count == 0) {
-        return fail_empty(db);
-    }
-    words_add_text(&words, "DEL");
-    for (size_t i = 0; i < count; i++) {
-        words_add(&words, keys[i]);
-    }
-    const int result = calls_ask(db, &words, options, QUORATE_INTEGER, &reply);
+    const int result = ask_about_keys(db, "DEL", arguments, options, QUORATE_INTEGER, &reply);
     if (result == QUORATE_OK && out_deleted != NULL) {
         *out_deleted = (uint64_t)quorate_reply_integer(reply);
     }
@@ -38,16 +45,9 @@ int quorate_get_many(struct quorate *db,
                      const struct quorate_options *options,
                      struct quorate_reply **out_reply)
 {
-    struct words words = {0};
+    const struct quorate_words arguments = {keys, count};
     struct quorate_reply *reply = NULL;
-    if (count == 0) {
-        return fail_empty(db);
-    }
-    words_add_text(&words, "MGET");
-    for (size_t i = 0; i < count; i++) {
-        words_add(&words, keys[i]);
-    }
-    const int result = calls_ask(db, &words, options, QUORATE_ARRAY, &reply);
+    const int result = ask_about_keys(db, "MGET", arguments, options, QUORATE_ARRAY, &reply);
     if (result != QUORATE_OK) {
         return result;
     }
@@ -65,16 +65,9 @@ int quorate_set_many(struct quorate *db,
                      size_t count,
                      const struct quorate_options *options)
 {
-    struct words words = {0};
+    const struct quorate_words arguments = {pairs, 2 * count};
     struct quorate_reply *reply = NULL;
-    if (count == 0) {
-        return fail_empty(db);
-    }
-    words_add_text(&words, "MSET");
-    for (size_t i = 0; i < 2 * count; i++) {
-        words_add(&words, pairs[i]);
-    }
-    const int result = calls_ask(db, &words, options, QUORATE_STATUS, &reply);
+    const int result = ask_about_keys(db, "MSET", arguments, options, QUORATE_STATUS, &reply);
     quorate_reply_free(reply);
     return result;
 }
