@@ -22,8 +22,7 @@ static const struct program_command commands[] = {
     {"top", "watch a cluster's load and latency", .single = &top_command},
     {"doctor", "find problems in a cluster, and suggest fixes", .single = &doctor_command},
     {"ready", "wait until nodes serve and have caught up", .single = &ready_command},
-    {"probe", "check that the node in this container responds", .run = probe_main,
-     .table = &probe_options},
+    {"probe", "check that the node in this container responds", .single = &probe_command},
     {"get", "print the value of a key", .single = &get_command},
     {"put", "set a key", .single = &put_command},
     {"append", "append to the value of a key", .single = &append_command},
@@ -52,9 +51,8 @@ static const struct program_command commands[] = {
      .subcommands = &split_brain_command},
     {"bench", "measure throughput and latency", .subcommands = &bench_command, .run = bench_main,
      .table = &bench_options},
-    {"completion", "print a shell completion script", .run = completion_main,
-     .table = &completion_options},
-    {"manual", "print the manual page", .run = manual_main, .table = &manual_options},
+    {"completion", "print a shell completion script", .single = &completion_command},
+    {"manual", "print the manual page", .single = &manual_command},
     {"version", "print the version", .run = version_main},
 };
 

@@ -9,12 +9,9 @@
  * returns the exit code. */
 int serve_main(int argc, char *const *argv, char *const *environment);
 int dev_main(int argc, char *const *argv, char *const *environment);
-int probe_main(int argc, char *const *argv, char *const *environment);
 int inspect_main(int argc, char *const *argv, char *const *environment);
 int recover_main(int argc, char *const *argv, char *const *environment);
 int shell_main(int argc, char *const *argv, char *const *environment);
-int completion_main(int argc, char *const *argv, char *const *environment);
-int manual_main(int argc, char *const *argv, char *const *environment);
 int bench_main(int argc, char *const *argv, char *const *environment);
 int bench_replicas_main(int argc, char *const *argv, char *const *environment);
 /* `quorate bench` in any protocol. */
@@ -26,11 +23,8 @@ int bench_load_main(const struct load_protocol *protocol,
 
 /* The flags of those commands. The flags of `serve` are in server/config/config.h. */
 extern const struct option_table dev_options;
-extern const struct option_table probe_options;
 extern const struct option_table inspect_ring_options;
 extern const struct option_table shell_options;
-extern const struct option_table completion_options;
-extern const struct option_table manual_options;
 extern const struct option_table bench_options;
 
 /* Commands of one word. */
@@ -47,6 +41,11 @@ extern const struct subcommand lock_command;
 extern const struct subcommand reshard_command;
 extern const struct subcommand backup_command;
 extern const struct subcommand restore_command;
+extern const struct subcommand configure_command;
+extern const struct subcommand ready_command;
+extern const struct subcommand completion_command;
+extern const struct subcommand manual_command;
+extern const struct subcommand probe_command;
 
 /* Commands of two words. */
 extern const struct subcommands inspect_command;
@@ -55,8 +54,6 @@ extern const struct subcommands leader_command;
 extern const struct subcommands keyspace_command;
 extern const struct subcommands user_command;
 extern const struct subcommands cert_command;
-extern const struct subcommand configure_command;
-extern const struct subcommand ready_command;
 extern const struct subcommands upgrade_command;
 extern const struct subcommands import_command;
 extern const struct subcommands export_command;

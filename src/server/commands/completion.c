@@ -2,12 +2,11 @@
  * and their values. The script is generated from the table of commands. */
 #include "server/commands/command_table.h"
 #include "server/commands/commands.h"
-#include "server/config/config.h"
 
 #include <stdio.h>
 #include <string.h>
 
-const struct option_table completion_options = {
+static const struct option_table completion_options = {
     .command = "completion",
     .purpose = "Prints a script that makes the shell complete commands, flags and their values.",
     .examples = "  source <(quorate completion bash)   # or zsh; in ~/.bashrc, ~/.zshrc\n"
@@ -180,25 +179,16 @@ static const struct {
     void (*print)(FILE *out);
 } shells[] = {{"bash", print_bash}, {"zsh", print_zsh}, {"fish", print_fish}};
 
-static int print_for(const char *shell)
+static enum cli_exit run(const struct options *options, const struct cluster_client *client)
 {
     for (size_t i = 0; i < sizeof shells / sizeof shells[0]; i++) {
-        if (strcmp(shells[i].shell, shell) == 0) {
-            shells[i].print(stdout);
-            return EXIT_OK;
+        if (strcmp(shells[i].shell, options->operands[0]) == 0) {
+            shells[i].print(client->out);
+            return CLI_OK;
         }
     }
-    (void)fprintf(stderr, "quorate completion: the shell must be bash, zsh or fish\n");
-    return EXIT_USAGE;
+    (void)fprintf(client->errors, "quorate completion: the shell must be bash, zsh or fish\n");
+    return CLI_USAGE;
 }
 
-int completion_main(int argc, char *const *argv, char *const *environment)
-{
-    struct options options;
-    int code = EXIT_OK;
-    if (options_begin(&options, &completion_options, argc, argv, environment, &code)) {
-        code = print_for(options.operands[0]);
-    }
-    options_deinit(&options);
-    return code;
-}
+const struct subcommand completion_command = {"completion", &completion_options, .run = run};

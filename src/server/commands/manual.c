@@ -1,12 +1,11 @@
 /* `quorate manual`: the manual page, from the table of commands. */
 #include "server/commands/command_table.h"
 #include "server/commands/commands.h"
-#include "server/config/config.h"
 #include "server/config/options_private.h"
 
 #include <stdio.h>
 
-const struct option_table manual_options = {
+static const struct option_table manual_options = {
     .command = "manual",
     .purpose = "Prints the manual page, which `make install` puts in its place.",
     .examples = "  quorate manual | man -l -\n",
@@ -76,8 +75,9 @@ static void print_table(void *context, const struct option_table *table)
     (void)fputs(".EE\n", out);
 }
 
-static void print_page(FILE *out)
+static enum cli_exit print_page(const struct cluster_client *client)
 {
+    FILE *out = client->out;
     (void)fputs(
         ".TH QUORATE 1 \"\" \"quorate " QUORATE_VERSION "\"\n"
         ".SH NAME\nquorate \\- a replicated key\\-value store that any Redis client can use\n"
@@ -96,17 +96,10 @@ static void print_page(FILE *out)
         ".SH EXIT STATUS\n"
         ".TP\n0\ndone\n.TP\n1\nit failed, and a line on stderr says why\n.TP\n2\nwrong usage\n"
         ".TP\n3\nthe data directory is in use\n.TP\n4\nthere is no such key\n"
-        ".TP\n5\nthe outcome is unknown\n.TP\n6\na condition does not hold\n",
+        ".TP\n5\nthe outcome is unknown\n.TP\n6\na condition does not hold\n"
+        ".TP\n7\na host name, TLS file or password file is not usable now; start it again\n",
         out);
+    return CLI_OK;
 }
 
-int manual_main(int argc, char *const *argv, char *const *environment)
-{
-    struct options options;
-    int code = EXIT_OK;
-    if (options_begin(&options, &manual_options, argc, argv, environment, &code)) {
-        print_page(stdout);
-    }
-    options_deinit(&options);
-    return code;
-}
+const struct subcommand manual_command = {"manual", &manual_options, .show = print_page};

@@ -3,7 +3,6 @@
 
 #include "base/os/clock.h"
 #include "server/commands/commands.h"
-#include "server/config/config.h"
 
 #include <poll.h>
 #include <stdio.h>
@@ -22,7 +21,7 @@ static const struct option_spec specs[] = {
      "with --may-stop: seconds to wait until the node may stop", 0, 604800, NULL},
 };
 
-const struct option_table probe_options = {
+static const struct option_table probe_options = {
     .command = "probe",
     .purpose = "Exits 0 if the node in this container responds, whatever its profile and ports.",
     .examples = "  quorate probe\n"
@@ -32,13 +31,13 @@ const struct option_table probe_options = {
     .count = sizeof specs / sizeof specs[0],
 };
 
-static int fail(int code, const char *reason)
+static enum cli_exit fail(enum cli_exit code, const char *reason)
 {
     (void)fprintf(stderr, "quorate probe: %s\n", reason);
     return code;
 }
 
-static int await_stop(const char *name, int timeout_ms, uint64_t wait_ms)
+static enum cli_exit await_stop(const char *name, int timeout_ms, uint64_t wait_ms)
 {
     const uint64_t end_ms = clock_monotonic_ms() + wait_ms;
     uint64_t progress_at_ms = 0;
@@ -53,20 +52,21 @@ static int await_stop(const char *name, int timeout_ms, uint64_t wait_ms)
         verdict = probe_ask_may_stop(name, timeout_ms, text);
     }
     if (verdict != STOP_ALLOWED) {
-        return fail(EXIT_ERROR, text);
+        return fail(CLI_ERROR, text);
     }
     (void)puts(text);
-    return EXIT_OK;
+    return CLI_OK;
 }
 
-static int run(const struct options *options)
+static enum cli_exit run(const struct options *options, const struct cluster_client *client)
 {
+    (void)client;
     const char *name = options_is_set(options, "socket")
                            ? options_text(options, "socket")
                            : options_variable(options, "QUORATE_PROBE_SOCKET");
     char text[PROBE_TEXT_SIZE] = "give --socket or QUORATE_PROBE_SOCKET: the node's --probe-socket";
     if (name == NULL || !probe_name_check(name, text, sizeof text)) {
-        return fail(EXIT_USAGE, text);
+        return fail(CLI_USAGE, text);
     }
     const int timeout_ms = (int)options_number(options, "timeout-ms");
     const uint64_t wait_ms = options_number(options, "wait-s") * 1000;
@@ -74,22 +74,13 @@ static int run(const struct options *options)
         return await_stop(name, timeout_ms, wait_ms);
     }
     if (wait_ms > 0) {
-        return fail(EXIT_USAGE, "--wait-s needs --may-stop");
+        return fail(CLI_USAGE, "--wait-s needs --may-stop");
     }
     if (!probe_ask(name, timeout_ms, text)) {
-        return fail(EXIT_ERROR, text);
+        return fail(CLI_ERROR, text);
     }
     (void)puts("ok");
-    return EXIT_OK;
+    return CLI_OK;
 }
 
-int probe_main(int argc, char *const *argv, char *const *environment)
-{
-    struct options options;
-    int code = EXIT_OK;
-    if (options_begin(&options, &probe_options, argc, argv, environment, &code)) {
-        code = run(&options);
-    }
-    options_deinit(&options);
-    return code;
-}
+const struct subcommand probe_command = {"probe", &probe_options, .run = run};
