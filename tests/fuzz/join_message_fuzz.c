@@ -1,6 +1,7 @@
 /* Fuzz: what nodes say to each other around joining. The first byte picks the message. Whatever is
  * read is within its limits and can be written and read again. */
 #include "base/check.h"
+#include "core/cluster/map_codec.h"
 #include "node/links/join_message.h"
 
 #include <string.h>
@@ -50,9 +51,9 @@ static void try_who(struct reader r, struct bytes in)
     }
     uint8_t back[2 * WHO_SIZE_MAX];
     struct writer w = writer_of(back, sizeof back);
-    join_who_write(&w, &address);
+    map_write_address(&w, &address);
     if (alias.text[0] != '\0') {
-        join_who_write(&w, &alias);
+        map_write_address(&w, &alias);
     }
     Q_CHECK(!w.failed && bytes_equal(bytes_of(back, writer_size(&w)), in));
 }

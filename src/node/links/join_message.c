@@ -2,18 +2,13 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "core/cluster/map_codec.h"
 
 #include <string.h>
 
 #define IS_MEMBER 1u
 #define LOST_DISK 2u
 #define HAS_ALIAS 4u
-
-void join_address_read(struct reader *r, struct cluster_address *out_address)
-{
-    const struct bytes text = read_bytes(r, read_u16(r));
-    r->failed = r->failed || cluster_address_set(out_address, text) != Q_OK;
-}
 
 void join_request_write(struct writer *w, const struct join_request *wish)
 {
@@ -22,7 +17,7 @@ void join_request_write(struct writer *w, const struct join_request *wish)
     write_u8(w, (uint8_t)((wish->is_member ? IS_MEMBER : 0) | (wish->lost_disk ? LOST_DISK : 0) |
                           (has_alias ? HAS_ALIAS : 0)));
     if (has_alias) {
-        join_who_write(w, &wish->alias);
+        map_write_address(w, &wish->alias);
     }
     cluster_command_write(w, &command);
 }
@@ -32,7 +27,7 @@ void join_request_read(struct reader *r, struct join_request *out_wish)
     const uint8_t flags = read_u8(r);
     struct cluster_address alias = {0};
     if ((flags & HAS_ALIAS) != 0) {
-        join_address_read(r, &alias);
+        map_read_address(r, &alias);
     }
     const struct bytes body = read_bytes(r, reader_left(r));
     struct cluster_command command;
@@ -95,16 +90,9 @@ void join_answer_read(struct reader *r, struct join_answer *out_answer)
     bytes_to_text(text, out_answer->text, sizeof out_answer->text);
 }
 
-void join_who_write(struct writer *w, const struct cluster_address *address)
-{
-    const struct bytes text = cluster_address_bytes(address);
-    write_u16(w, (uint16_t)text.size);
-    write_bytes(w, text);
-}
-
 void join_who_read(struct reader *r, struct cluster_address *out_address)
 {
-    join_address_read(r, out_address);
+    map_read_address(r, out_address);
     r->failed = r->failed || reader_left(r) > 0;
 }
 
@@ -113,7 +101,7 @@ void join_who_read_with_alias(struct reader *r,
                               struct cluster_address *out_alias)
 {
     *out_alias = (struct cluster_address){0};
-    join_address_read(r, out_address);
+    map_read_address(r, out_address);
     if (!r->failed && reader_left(r) > 0) {
         join_who_read(r, out_alias);
     }

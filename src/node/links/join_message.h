@@ -59,9 +59,7 @@ struct join_answer {
 void join_answer_write(struct writer *w, const struct join_answer *answer);
 void join_answer_read(struct reader *r, struct join_answer *out_answer);
 
-/* Reads an address that join_who_write has written, anywhere in a message or file. */
-void join_address_read(struct reader *r, struct cluster_address *out_address);
-void join_who_write(struct writer *w, const struct cluster_address *address);
+/* Reads a whole WHO without an alias, which map_write_address writes. */
 void join_who_read(struct reader *r, struct cluster_address *out_address);
 /* Reads a whole WHO; `out_alias` is empty if the message has no alias. */
 void join_who_read_with_alias(struct reader *r,

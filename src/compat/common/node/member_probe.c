@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "compat/common/node/map_rebuild.h"
 #include "core/cluster/boot/known_cluster.h"
+#include "core/cluster/map_codec.h"
 #include "db/request.h"
 #include "node/context/context.h"
 #include "node/control/map/map_exchange.h"
@@ -137,7 +138,7 @@ static void learn_of_cluster(struct control *control,
     } else if (control->ctx->options.invited_only) {
         uint8_t body[WHO_SIZE_MAX];
         struct writer w = writer_of(body, sizeof body);
-        join_who_write(&w, &probe->sender);
+        map_write_address(&w, &probe->sender);
         Q_CHECK(!w.failed);
         struct reader r = reader_of(bytes_of(body, writer_size(&w)));
         joining_asked_who(control, cluster_id, &r);

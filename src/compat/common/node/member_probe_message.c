@@ -1,5 +1,6 @@
 #include "compat/common/node/member_probe_message.h"
 
+#include "core/cluster/map_codec.h"
 #include "node/links/join_message.h"
 
 void probe_write(struct writer *w, const struct probe *probe)
@@ -9,7 +10,7 @@ void probe_write(struct writer *w, const struct probe *probe)
     write_u64(w, probe->member_nonce);
     write_u8(w, probe->is_leaving);
     node_set_write(w, &probe->fenced);
-    join_who_write(w, &probe->sender);
+    map_write_address(w, &probe->sender);
 }
 
 void probe_read(struct reader *r, struct probe *out_probe)

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "core/cluster/map_codec.h"
 #include "node/context/context.h"
 #include "node/control/health/local_status.h"
 #include "node/control/state.h"
@@ -79,7 +80,7 @@ static void send_invitation(struct control *control, struct peer *peer)
     const int err = cluster_address_set(&self, bytes_of_text(control->ctx->options.self));
     uint8_t body[WHO_SIZE_MAX];
     struct writer w = writer_of(body, sizeof body);
-    join_who_write(&w, &self);
+    map_write_address(&w, &self);
     Q_CHECK(err == Q_OK && !w.failed);
     peer->control->invite_at_ms = control->ctx->now_ms + INVITE_ASK_EVERY_MS;
     nonmembers_send(control->links, &peer->address, PEER_WHO, bytes_of(body, writer_size(&w)));

@@ -7,6 +7,7 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
+#include "core/cluster/map_codec.h"
 #include "node/context/context.h"
 #include "node/context/whole_file.h"
 #include "node/control/disaster/abandoned.h"
@@ -60,7 +61,7 @@ static void write_all(struct writer *w, const struct excluded_nodes *rescued)
         write_u64(w, lost->cluster_id);
         write_u32(w, lost->id);
         write_u64(w, lost->nonce);
-        join_who_write(w, &lost->address);
+        map_write_address(w, &lost->address);
     }
 }
 
@@ -75,7 +76,7 @@ static bool read_all(struct reader *r, struct excluded_nodes *out)
         lost->cluster_id = read_u64(r);
         lost->id = read_u32(r);
         lost->nonce = read_u64(r);
-        join_address_read(r, &lost->address);
+        map_read_address(r, &lost->address);
     }
     return reader_is_done(r);
 }

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "core/cluster/map_codec.h"
 #include "node/context/context.h"
 #include "node/control/disaster/failover.h"
 #include "node/control/state.h"
@@ -42,7 +43,7 @@ void rejoin_notice_write(struct writer *w, const struct rejoin_notice *notice)
     write_u8(w, notice->is_lossless);
     write_u8(w, notice->member_count);
     for (size_t i = 0; i < notice->member_count; i++) {
-        join_who_write(w, &notice->members[i]);
+        map_write_address(w, &notice->members[i]);
     }
 }
 
@@ -55,7 +56,7 @@ void rejoin_notice_read(struct reader *r, struct rejoin_notice *out_notice)
     const uint8_t count = read_u8(r);
     r->failed = r->failed || lossless > 1 || count == 0 || count > REMOVAL_MEMBERS_MAX;
     while (!r->failed && out_notice->member_count < count) {
-        join_address_read(r, &out_notice->members[out_notice->member_count++]);
+        map_read_address(r, &out_notice->members[out_notice->member_count++]);
     }
     r->failed = !reader_is_done(r) || out_notice->former_id == 0;
 }

@@ -2,6 +2,7 @@
  * docs/formats/identity.md). */
 #include "base/check.h"
 #include "base/err.h"
+#include "core/cluster/map_codec.h"
 #include "node/context/identity.h"
 #include "node/context/whole_file.h"
 #include "node/control/map/removal.h"
@@ -35,7 +36,7 @@ bool removal_decode(struct bytes body, struct removal *out_removal)
         return false;
     }
     for (size_t i = 0; i < removal.member_count; i++) {
-        join_address_read(&r, &removal.members[i]);
+        map_read_address(&r, &removal.members[i]);
     }
     if (!reader_is_done(&r) || removal.cluster_id == 0) {
         return false;
@@ -67,7 +68,7 @@ int removal_store(struct files *files, const struct removal *removal)
                            (removal->is_redundant ? IS_REDUNDANT : 0)));
     write_u8(&w, removal->member_count);
     for (size_t i = 0; i < removal->member_count; i++) {
-        join_who_write(&w, &removal->members[i]);
+        map_write_address(&w, &removal->members[i]);
     }
     Q_CHECK(!w.failed);
     return whole_file_store(&kind, files, bytes_of(body, writer_size(&w)));

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/os/heap.h"
+#include "core/cluster/map_codec.h"
 #include "node/context/context.h"
 #include "node/control/map/removal.h"
 #include "node/control/membership/membership.h"
@@ -73,7 +74,7 @@ void set_aside_write(struct writer *w, const struct set_aside *notice)
 {
     const struct bytes path = bytes_of_text(notice->path);
     write_u32(w, notice->count);
-    join_who_write(w, &notice->holder);
+    map_write_address(w, &notice->holder);
     write_u16(w, (uint16_t)path.size);
     write_bytes(w, path);
     if (notice->is_redundant) {
@@ -84,7 +85,7 @@ void set_aside_write(struct writer *w, const struct set_aside *notice)
 bool set_aside_read(struct reader *r, struct set_aside *out_notice)
 {
     *out_notice = (struct set_aside){.count = read_u32(r)};
-    join_address_read(r, &out_notice->holder);
+    map_read_address(r, &out_notice->holder);
     const struct bytes path = read_bytes(r, read_u16(r));
     out_notice->is_redundant = reader_left(r) == 1;
     bool is_valid = (!out_notice->is_redundant || read_u8(r) == 1) && reader_is_done(r) &&

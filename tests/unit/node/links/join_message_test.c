@@ -1,5 +1,6 @@
 /* Messages around joining: what is written is read again, and nothing else. */
 #include "base/err.h"
+#include "core/cluster/map_codec.h"
 #include "harness/test.h"
 #include "node/links/join_message.h"
 
@@ -131,7 +132,7 @@ TEST(a_question_who_is_there_names_an_address)
     struct cluster_address back;
     REQUIRE(cluster_address_set(&address, bytes_of_text("host:7001")) == Q_OK);
     struct writer w = writer_of(data, sizeof data);
-    join_who_write(&w, &address);
+    map_write_address(&w, &address);
     const size_t size = writer_size(&w);
     for (size_t i = 0; i <= size + 1; i++) {
         struct reader r = reader_of(bytes_of(data, i));
@@ -150,9 +151,9 @@ TEST(an_alias_goes_out_with_who_and_comes_back_with_a_wish)
     uint8_t data[JOIN_SIZE_MAX];
     REQUIRE(cluster_address_set(&wish.alias, bytes_of_text("10.0.0.4:7004")) == Q_OK);
     struct writer w = writer_of(data, sizeof data);
-    join_who_write(&w, &wish.node.peer);
+    map_write_address(&w, &wish.node.peer);
     const size_t plain_size = writer_size(&w);
-    join_who_write(&w, &wish.alias);
+    map_write_address(&w, &wish.alias);
     for (size_t size = 0; size <= writer_size(&w); size++) {
         struct cluster_address member;
         struct cluster_address alias;

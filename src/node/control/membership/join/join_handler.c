@@ -7,6 +7,7 @@
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "core/cluster/epoch.h"
+#include "core/cluster/map_codec.h"
 #include "core/cluster/planner/last_replica.h"
 #include "core/cluster/zones.h"
 #include "db/map_buf.h"
@@ -147,8 +148,8 @@ static void ask_who(struct control *control, const struct node_invitation *invit
     Q_CHECK(err == Q_OK);
     uint8_t body[2 * WHO_SIZE_MAX];
     struct writer w = writer_of(body, sizeof body);
-    join_who_write(&w, &self);
-    join_who_write(&w, &to);
+    map_write_address(&w, &self);
+    map_write_address(&w, &to);
     Q_CHECK(!w.failed);
     nonmembers_send(control->links, &to, PEER_WHO, bytes_of(body, writer_size(&w)));
 }

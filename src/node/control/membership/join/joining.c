@@ -5,6 +5,7 @@
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "core/cluster/boot/boot.h"
+#include "core/cluster/map_codec.h"
 #include "core/cluster/version.h"
 #include "core/cluster/zones.h"
 #include "db/map_buf.h"
@@ -298,7 +299,7 @@ static void send_referral(struct control *control,
 {
     uint8_t body[WHO_SIZE_MAX];
     struct writer w = writer_of(body, sizeof body);
-    join_who_write(&w, member);
+    map_write_address(&w, member);
     Q_CHECK(!w.failed);
     nonmembers_send(control->links, asker, PEER_WHO, bytes_of(body, writer_size(&w)));
 }

@@ -1,5 +1,6 @@
 /* A removed node stores its removal, keeps what it has not handed over, and reports that. */
 #include "base/err.h"
+#include "core/cluster/map_codec.h"
 #include "harness/loose_world.h"
 #include "harness/node_inside.h"
 #include "node/control/map/handover_file.h"
@@ -113,7 +114,7 @@ TEST(an_idle_node_does_not_join_later_through_a_member_that_offered_its_old_seat
     loose_cut_off(other, true);
     uint8_t body[WHO_SIZE_MAX];
     struct writer w = writer_of(body, sizeof body);
-    join_who_write(&w, &cluster_map_node(root_map(&world), other)->peer);
+    map_write_address(&w, &cluster_map_node(root_map(&world), other)->peer);
     struct reader r = reader_of(bytes_of(body, writer_size(&w)));
     joining_asked_who(loose_node(leaver)->control, removal.cluster_id, &r);
     root_run_for(&world, 1000);
