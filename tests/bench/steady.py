@@ -218,7 +218,7 @@ def publish(rows):
     by_title = {row.split("|")[1]: row for row in old + rows}
     text = table(by_title.values())
     replace_block(REPORT, text, BEGIN, END)
-    # One stall in the 3 s without a job decides a ratio of p99s, so the manual leaves those out.
+    # One stall during a short job decides a ratio of p99s, so the manual leaves those out.
     stable = [row for row in by_title.values() if not row.startswith("| p99 ")]
     replace_block(PAGE, without_verdicts(table(stable)), BEGIN, END)
 

@@ -36,8 +36,8 @@ class Cluster(Quorate):
 
 
 class Jobs:
-    """Fills a cluster, and measures its peak rate and quiet p99. A `job` takes a background.Watch,
-    and returns the spans of time in which it ran."""
+    """Fills a cluster, and measures its peak rate. A `job` takes a background.Watch, and returns
+    the spans of time in which it ran. A method named after a job returns the p99 during it."""
 
     def __init__(self, cluster, seconds):
         self.cluster, self.seconds = cluster, seconds
@@ -52,7 +52,6 @@ class Jobs:
         load = generator(reads=0, clients=background.CLIENTS)
         self.rate = load(cluster, cluster.ports("leader"), seconds / 2)["ops_per_s"] // 3 + 1
         cluster.settle()
-        self.quiet_us = self.p99_us(self.idle)
 
     def p99_us(self, job, keys=background.HOT_KEYS):
         intervals, spans, _ = background.watched_load(self.cluster, "leader", job, rate=self.rate,
@@ -61,8 +60,17 @@ class Jobs:
         expect(p99_us, "the job was never seen")
         return p99_us
 
-    def ratio(self, job, **flags):
-        return self.p99_us(job, **flags) / self.quiet_us
+    def quiet_p99_us(self):
+        if self.cluster.checksum_every_ms:
+            self.restart(0)
+        return self.p99_us(self.idle)
+
+    def ratio(self, method):
+        """Compares with the lower p99 before and after the job, so that a stall in one of them
+        does not flatter it. After a reshard, requests for moved keys are forwarded, which is no
+        cost of the job, so there the higher one counts."""
+        before_us, during_us, after_us = self.quiet_p99_us(), method(self), self.quiet_p99_us()
+        return during_us / (max if method is Jobs.reshard else min)(before_us, after_us)
 
     def tool(self, *words):
         cluster, began = self.cluster, probes.now()
@@ -97,15 +105,15 @@ class Jobs:
         wait_until(lambda: not self.cluster.has_hidden_work(), LIMIT_S, "the flushes end")
 
     def backup(self):
-        return self.ratio(lambda _: self.tool("backup", self.cluster.directory / "backup",
-                                              "--keyspace", self.keyspace))
+        return self.p99_us(lambda _: self.tool("backup", self.cluster.directory / "backup",
+                                               "--keyspace", self.keyspace))
 
     def compaction(self):
         before = self.cluster.thread_seconds("rocksdb:low")
-        ratio = self.ratio(functools.partial(background.until_compacted, 2 * self.seconds),
-                           keys=self.cluster.keys)
+        p99_us = self.p99_us(functools.partial(background.until_compacted, 2 * self.seconds),
+                             keys=self.cluster.keys)
         expect(self.cluster.thread_seconds("rocksdb:low") > before, "no compaction ran")
-        return ratio
+        return p99_us
 
     def new_replica(self):
         def copies():
@@ -114,22 +122,19 @@ class Jobs:
         self.set_replicas(2)
         self.cluster.fill()  # Otherwise the third node might still have a current replica.
         before = copies()
-        ratio = self.ratio(lambda _: self.set_replicas(3))
+        p99_us = self.p99_us(lambda _: self.set_replicas(3))
         expect(copies() > before, "the new replica was filled from the log")
-        return ratio
+        return p99_us
 
     def reshard(self):
-        """Requests for moved keys are forwarded from then on, which is no cost of the job. So it
-        is compared with the slower of the layouts before and after it."""
-        self.restart(0)
-        during_us = self.p99_us(lambda _: self.tool("reshard", self.keyspace, "--shards", 2))
+        p99_us = self.p99_us(lambda _: self.tool("reshard", self.keyspace, "--shards", 2))
         self.cluster.shards = 1 if self.cluster.keyspace else 2  # Of the keyspace `default`.
-        return during_us / max(self.quiet_us, self.p99_us(self.idle))
+        return p99_us
 
     def checksum(self):
         self.restart(1000 * background.CHECKSUM_PERIOD_S)
-        return self.ratio(functools.partial(background.checksum_steps,
-                                            1.5 * background.CHECKSUM_PERIOD_S))
+        return self.p99_us(functools.partial(background.checksum_steps,
+                                             1.5 * background.CHECKSUM_PERIOD_S))
 
     def scrub(self):
         """A round can take longer than the measurement. The load goes on until one has ended."""
@@ -143,7 +148,7 @@ class Jobs:
                 time.sleep(1)
             return spans
         self.restart(SCRUB_PERIOD_MS)
-        return self.ratio(job)
+        return self.p99_us(job)
 
 
 RAFT_JOBS = {"a backup": Jobs.backup, "flushes and a compaction": Jobs.compaction,
@@ -160,9 +165,9 @@ def measure(program, options, is_leaderless):
                  leaderless=is_leaderless) as cluster:
         jobs = Jobs(cluster, options.seconds)
         failures = []
-        for name, ratio_of in (LEADERLESS_JOBS if is_leaderless else RAFT_JOBS).items():
+        for name, method in (LEADERLESS_JOBS if is_leaderless else RAFT_JOBS).items():
             try:
-                yield name, ratio_of(jobs)
+                yield name, jobs.ratio(method)
             except AssertionError as failure:
                 failures.append(f"{name}: {failure}")
         expect(not failures, "; ".join(failures))
