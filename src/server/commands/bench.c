@@ -174,7 +174,7 @@ int bench_main(int argc, char *const *argv, char *const *environment)
 {
     if (argc > 0 && strcmp(argv[0], "replicas") == 0) {
         cli_tls_turn_off();
-        return bench_replicas_main(argc - 1, argv + 1, environment);
+        return subcommand_run(&bench_command, argc, argv, environment);
     }
     return bench_load_main(&load_resp, argc, argv, environment);
 }

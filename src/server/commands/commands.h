@@ -13,7 +13,6 @@ int inspect_main(int argc, char *const *argv, char *const *environment);
 int recover_main(int argc, char *const *argv, char *const *environment);
 int shell_main(int argc, char *const *argv, char *const *environment);
 int bench_main(int argc, char *const *argv, char *const *environment);
-int bench_replicas_main(int argc, char *const *argv, char *const *environment);
 /* `quorate bench` in any protocol. */
 struct load_protocol;
 int bench_load_main(const struct load_protocol *protocol,

@@ -15,7 +15,6 @@
 
 #define KIB ((uint64_t)1024)
 #define MIB (1024 * KIB)
-#define GIB (1024 * MIB)
 
 /* What a busy cell uses regardless of its budget: the program, cluster maps, and buffers for single
  * values. */

@@ -69,7 +69,7 @@ static bool is_ready(const struct replicas_client *client, pid_t server)
     return false;
 }
 
-static int run_bench(const struct options *options)
+static enum cli_exit run_bench(const struct options *options, const struct cluster_client *tool)
 {
     char directory[500];
     char address[32];
@@ -79,7 +79,7 @@ static int run_bench(const struct options *options)
     (void)snprintf(address, sizeof address, "127.0.0.1:%s", port);
     if (mkdtemp(directory) == NULL) {
         (void)fprintf(stderr, "quorate bench: cannot make directory %s\n", directory);
-        return EXIT_ERROR;
+        return CLI_ERROR;
     }
     const pid_t parent = getpid();
     const pid_t server = fork();
@@ -88,32 +88,18 @@ static int run_bench(const struct options *options)
     }
     const struct replicas_client client = {
         .address = address, .token = REPLICAS_TOKEN_DEFAULT, .timeout_ms = TIMEOUT_MS};
-    int code = EXIT_ERROR;
-    if (server > 0 && is_ready(&client, server)) {
-        code = (int)replicas_bench_run(&client, options_number(options, "keys"), stdout, stderr);
-        (void)kill(server, SIGTERM);
-        (void)waitpid(server, NULL, 0);
-    } else {
+    if (server < 0 || !is_ready(&client, server)) {
         (void)fprintf(stderr, "quorate bench: its cluster does not start; see %s/log\n", directory);
-        return EXIT_ERROR;
+        return CLI_ERROR;
     }
+    const enum cli_exit code =
+        replicas_bench_run(&client, options_number(options, "keys"), tool->out, tool->errors);
+    (void)kill(server, SIGTERM);
+    (void)waitpid(server, NULL, 0);
     (void)dev_remove_tree(directory);
     return code;
 }
 
-int bench_replicas_main(int argc, char *const *argv, char *const *environment)
-{
-    struct options options;
-    int code = EXIT_OK;
-    if (options_begin(&options, &table, argc, argv, environment, &code)) {
-        code = run_bench(&options);
-    }
-    options_deinit(&options);
-    return code;
-}
-
-/* This entry only feeds the reference, the manual and shell completion. The subcommand contacts no
- * existing node, so bench_main runs it directly. */
-static const struct subcommand replicas = {.name = "replicas", .table = &table};
+static const struct subcommand replicas = {"replicas", &table, .run = run_bench};
 const struct subcommands bench_command = {
     .name = "bench", .purpose = "Measures a cluster.", .subcommands = &replicas, .count = 1};
