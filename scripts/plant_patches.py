@@ -4,7 +4,8 @@
 usage: scripts/plant_patches.py edit SOURCE   writes a planted copy to build/mutants, to be edited
        scripts/plant_patches.py save SOURCE   makes that copy's difference the patch of SOURCE
        scripts/plant_patches.py check         every patch applies and compiles, and every plant of
-                                              src/base/plants.def is in one
+                                              src/base/plants.def is in one and names a test that
+                                              exists
 """
 import difflib
 import re
@@ -53,6 +54,12 @@ def save(source: Path, copy: Path) -> None:
         patch_of(source).unlink(missing_ok=True)
 
 
+def test_names() -> list[str]:
+    tests = ROOT / "tests"
+    return ["_".join(path.relative_to(tests).parts).removesuffix("_test.c")
+            for path in tests.rglob("*_test.c")]
+
+
 def check() -> list[str]:
     problems = []
     planted = set()
@@ -70,8 +77,12 @@ def check() -> list[str]:
                               check=False)
         if done.returncode:
             problems.append(f"planted sources do not compile:\n{done.stderr}")
-    listed = set(re.findall(r"^X\((\w+),", (SOURCES / "base" / "plants.def").read_text(), re.M))
-    problems += [f"{name} is in no patch" for name in sorted(listed - planted - {"NONE"})]
+    listed = dict(re.findall(r"^X\((\w+), (\w+),", (SOURCES / "base" / "plants.def").read_text(),
+                             re.M))
+    problems += [f"{name} is in no patch" for name in sorted(listed.keys() - planted - {"NONE"})]
+    tools = {"sim", "partitions", "twice", "crash", *test_names()}
+    problems += [f"{name} names {tool}, which is no test" for name, tool in listed.items()
+                 if tool not in tools]
     print(f"{len(planted)} plants in {len(copies)} patches")
     return problems
 
