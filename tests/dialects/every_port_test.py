@@ -9,6 +9,7 @@ import json
 import os
 import pathlib
 import re
+import select
 import signal
 import socket
 import struct
@@ -182,6 +183,30 @@ def expect_own_hosts(port, path, login=None):
         equal(ask(port, "GET", path, {"Host": host, **(login or {})})[0], 403, host)
     lines = "".join(f"{name}: {value}\r\n" for name, value in (login or {}).items())
     contains(raw_exchange(port, f"GET {path} HTTP/1.0\r\n{lines}\r\n".encode()), f" {usual} ")
+
+
+# --- CLIENT PAUSE ---------------------------------------------------------------------------------
+
+
+@case("CLIENT PAUSE holds the writes of a profile's own port, and with ALL its reads")
+def paused_ports():
+    requests = {
+        "http": [b"%s /k HTTP/1.1\r\nHost: localhost\r\nContent-Length: 0\r\n\r\n" % method
+                 for method in (b"GET", b"POST")],
+        "thrift": [HELLO, HELLO[:4] + struct.pack(">i", 9) + b"clientPut" + HELLO[-5:]]}
+    for profile in ("raft-keys", "ring", "partitioned", "sharded"):
+        with Node(profile) as node, Resp(node.resp(1), WAIT_S) as operator:
+            port = node.own(1)
+            read, write = requests[node.ports[port]]
+            for mode, held in (("WRITE", write), ("ALL", read)):
+                wait_until(lambda mode=mode: operator.command("CLIENT", "PAUSE", 600000, mode) ==
+                           "OK", WAIT_S, "all nodes are paused")
+                with socket.create_connection(("127.0.0.1", port), WAIT_S) as client:
+                    client.sendall(held)
+                    expect(mode == "ALL" or first_answer(port, read), f"{profile}: a read")
+                    equal(select.select([client], [], [], 0.2)[0], [], f"{profile}: answers")
+                    operator.ok("CLIENT", "UNPAUSE")
+                    expect(client.recv(4096), f"{profile}: an answer after the pause")
 
 
 # --- Users ----------------------------------------------------------------------------------------

@@ -11,7 +11,7 @@
 #include "db/reply.h"
 #include "db/transaction.h"
 #include "front/resp/commands/swap.h"
-#include "front/session/session.h"
+#include "front/session/session_private.h"
 #include "fuzz/session_replies.h"
 #include "harness/cluster_maps.h"
 #include "harness/fake_claims.h"
@@ -534,7 +534,8 @@ static bool turn(struct fake_node *node, struct session *session, struct buf *wr
 {
     struct buf *output = session_output(session);
     const bool moved = buf_size(output) > 0 || node->open_count > 0 || node->change != NULL ||
-                       node->invitation != NULL || node->opening != NULL || node->page != NULL;
+                       node->invitation != NULL || node->opening != NULL || node->page != NULL ||
+                       pause_deadline(session->front) == 0;
     buf_append(written, buf_bytes(output));
     buf_clear(output);
     if (node->open_count > 0) {
@@ -552,6 +553,7 @@ static bool turn(struct fake_node *node, struct session *session, struct buf *wr
     if (node->page != NULL) {
         end_page(node);
     }
+    pause_turn(session->front, front_now_ms(session->front));
     session_resume(session);
     return moved;
 }

@@ -9,6 +9,7 @@
 #include "node/control/membership/join/joining.h"
 #include "node/leaderless/inspect/replica_status.h"
 #include "node/leaderless/storage/conflicts.h"
+#include "node/router/blocking/unblock.h"
 #include "node/router/cross_shard/stats.h"
 #include "node/router/scan/scan.h"
 
@@ -97,6 +98,13 @@ void node_leaderless_status(const struct leaderless_shards *shards,
                                    .is_whole = place == 0,
                                    .applied = {.count = 1, .entries = {{.hlc = 9, .origin = 3}}},
                                    .last_writes = {7}};
+}
+
+size_t router_hold_pops(struct router *router, bool is_held)
+{
+    (void)router;
+    (void)is_held;
+    return 0;
 }
 
 void router_resume_pipeline(struct router *router, struct pipeline *pipeline)

@@ -295,17 +295,13 @@ static bool awaits_swap(struct http_session *http,
                             node_keyspace_by_name(http->session->front->node->ctx, words->at[0]));
 }
 
-/* Whether CLIENT PAUSE holds the request. Every method but GET and HEAD counts as a write. The
- * route for commands runs them in a RESP session, where the pause judges each one. */
+/* The route for commands runs them in a RESP session, where CLIENT PAUSE judges each one. */
 static bool awaits_pause(struct http_session *http,
                          const struct http_route *route,
                          const struct http_words *words)
 {
-    const struct client_pause *pause = &http->session->front->pause;
-    http->awaits_pause = pause->until_ms != 0 && is_on_keys(route, words) &&
-                         route->serve != http_commands_post &&
-                         (pause->holds_all || route->method != HTTP_METHOD_GET);
-    return http->awaits_pause;
+    return is_on_keys(route, words) && route->serve != http_commands_post &&
+           http_awaits_pause(http);
 }
 
 /* Refuses a request whose header Quorate-Cluster names another cluster. */

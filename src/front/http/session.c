@@ -207,6 +207,14 @@ bool http_awaits_swap(struct http_session *http, const struct cluster_keyspace *
     return http->awaits_swap;
 }
 
+bool http_awaits_pause(struct http_session *http)
+{
+    const struct client_pause *pause = &http->session->front->pause;
+    http->is_write = !http->is_head && http->request.method != HTTP_METHOD_GET;
+    http->awaits_pause = pause->until_ms != 0 && (pause->holds_all || http->is_write);
+    return http->awaits_pause;
+}
+
 bool http_awaits_turn(struct http_session *http)
 {
     struct fair_share *share = &http->session->front->share;
@@ -231,14 +239,15 @@ static void serve(struct http_session *http)
     http->awaits_swap = false;
     http->awaits_pause = false;
     http->awaits_turn = false;
+    http->is_write = false;
     if (!http_origin_admits(http)) {
         return;
     }
     /* The requests of other dialects name no keyspace, so they wait for any SWAPDB. */
     const bool is_native = http->dialect == &http_native;
     http->awaits_swap = !is_native && http->session->front->swapping.closed_until_ms != 0;
-    if (is_native ||
-        (!http->awaits_swap && !http_awaits_turn(http) && http_access_admits_dialect(http))) {
+    if (is_native || (!http->awaits_swap && !http_awaits_turn(http) &&
+                      http_access_admits_dialect(http) && !http_awaits_pause(http))) {
         http->dialect->serve(http);
     }
 }

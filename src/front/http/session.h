@@ -53,6 +53,7 @@ struct http_session {
     bool awaits_turn;         /* `request` is held until its body fits into that share. */
     bool awaits_swap;         /* `request` is held until SWAPDB ends. */
     bool awaits_pause;        /* `request` is held until CLIENT PAUSE ends. */
+    bool is_write;            /* CLIENT PAUSE waits for the answer to `request`. */
     bool is_counted;          /* `request` has been counted for its user. */
     bool is_waiting;          /* Waits for the node or for the task. */
     enum http_framing stream; /* Framing of the answer that http_stream_begin began. */
@@ -79,6 +80,8 @@ void http_begin_early_answer(struct http_session *http);
 /* Returns whether the current request must wait for a SWAPDB of the keyspace, after which it is
  * served again. `keyspace` is NULL if it does not exist. */
 bool http_awaits_swap(struct http_session *http, const struct cluster_keyspace *keyspace);
+/* Likewise for CLIENT PAUSE. Every method but GET and HEAD counts as a write. */
+bool http_awaits_pause(struct http_session *http);
 /* Likewise while its body does not fit into the fair share of writes (fair_share.h). */
 bool http_awaits_turn(struct http_session *http);
 /* Writes a harmless "100 Continue", to test whether a waiting client is still connected. Returns

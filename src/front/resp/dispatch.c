@@ -365,6 +365,7 @@ static void take_transaction(struct slot *slot, struct transaction *transaction)
 {
     slot->adapters = transaction_adapters(transaction);
     slot->adapter_count = transaction->queued_count;
+    slot->has_write = slot->resp->has_queued_write;
     slot->node_request.flushes_all = transaction->flushes_all;
     slot_take_slow_notes(slot, &transaction->slow_notes);
     slot->resp->deferred =

@@ -60,6 +60,7 @@ struct slot {
     reply_adapter_fn adapt;
     uint64_t asked;  /* WATCH: its sequence number. See also dispatch_parsed. */
     bool wants_meta; /* WITHMETA. */
+    bool has_write;  /* EXEC: its transaction contains a write. */
     enum cluster_level level;
     enum run run;
     uint64_t began_us;          /* From metrics_begin. */

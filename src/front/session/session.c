@@ -303,7 +303,7 @@ bool session_is_busy(const struct session *session)
                (!session->is_finishing &&
                 (subscriptions_are_there(session->resp) || monitor_is_on(session->resp)));
     case SESSION_HTTP: return session->http->is_waiting || session->http->held.data != NULL;
-    case SESSION_RING: return session->ring->is_waiting;
+    case SESSION_RING: return session->ring->is_waiting || session->ring->awaits_pause;
     }
     return false;
 }

@@ -89,10 +89,14 @@ struct front_listener {
     uint64_t moved_answers;
 };
 
-/* CLIENT PAUSE. Zeroed = none. */
+/* CLIENT PAUSE (front/resp/commands/pause.h). Zero-initialise. */
 struct client_pause {
-    uint64_t until_ms;
-    bool holds_all; /* False: only writes are held. */
+    uint64_t until_ms;      /* 0 = there is no pause. */
+    uint64_t remind_at_ms;  /* When this node repeats the pause to the others. */
+    size_t connected_count; /* The peers that were connected when it last did. */
+    struct list commands;   /* This node's unanswered CLIENT PAUSEs; zeroed until first used. */
+    bool holds_all;         /* False: only writes are held. */
+    bool is_told;           /* A CLIENT PAUSE or UNPAUSE has reached this process. */
 };
 
 /* The state of SWAPDB on this node, including the gate that holds requests during a swap

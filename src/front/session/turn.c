@@ -62,7 +62,7 @@ void front_turn(struct front *front)
 uint64_t front_deadline(const struct front *front)
 {
     const uint64_t failover_ms = failover_deadline(&front->failover);
-    const uint64_t pause_ms = front->pause.until_ms != 0 ? front->pause.until_ms : UINT64_MAX;
+    const uint64_t pause_ms = pause_deadline(front);
     const uint64_t tracking_ms = tracking_deadline(front);
     const uint64_t functions_ms = resp_functions_deadline(front);
     uint64_t at_ms = failover_ms < pause_ms ? failover_ms : pause_ms;

@@ -331,11 +331,8 @@ static void serve_server(struct ring_session *ring)
 /* Thrift has no login: every client is the user `default`. */
 static bool is_allowed(const struct ring_session *ring)
 {
-    const bool writes =
-        ring->call.method == THRIFT_CLIENT_PUT || ring->call.method == THRIFT_SERVER_PUT ||
-        ring->call.method == THRIFT_SERVER_DELETE || ring->call.method == THRIFT_RESEND_HINTS;
     return !front_guards_dialects(ring->session->front) ||
-           session_has_dialect(ring->session, NAME, writes);
+           session_has_dialect(ring->session, NAME, ring_call_writes(ring));
 }
 
 void ring_serve(struct ring_session *ring)

@@ -159,8 +159,16 @@ void ring_reply(struct ring_session *ring, const struct thrift_reply *reply)
 
 bool ring_session_is_full(const struct ring_session *ring)
 {
-    return ring->is_closing || ring->is_waiting || ring->session->meter.is_waiting ||
+    return ring->is_closing || ring->is_waiting || ring->awaits_pause ||
+           ring->session->meter.is_waiting ||
            buf_size(&ring->output) >= session_output_limit(ring->session);
+}
+
+bool ring_call_writes(const struct ring_session *ring)
+{
+    const enum thrift_method method = ring->call.method;
+    return method == THRIFT_CLIENT_PUT || method == THRIFT_SERVER_PUT ||
+           method == THRIFT_SERVER_DELETE || method == THRIFT_RESEND_HINTS;
 }
 
 /* Copies the call out of the input buffer, which may be reallocated while the node works on the
@@ -220,6 +228,7 @@ void ring_held_turn(struct front *front, uint64_t now_ms)
 void ring_session_process(struct ring_session *ring)
 {
     struct buf *input = &ring->session->input;
+    const struct client_pause *pause = &ring->session->front->pause;
     while (!ring_session_is_full(ring) && buf_size(input) > 0) {
         size_t size = 0;
         const int result = thrift_read_call(buf_bytes(input), &ring->call, &size);
@@ -227,7 +236,9 @@ void ring_session_process(struct ring_session *ring)
             break;
         }
         ring->is_closing = result != Q_OK || !usage_bind(ring->session);
-        if (ring->is_closing || !usage_admits(&ring->session->meter)) {
+        ring->awaits_pause = !ring->is_closing && pause->until_ms != 0 &&
+                             (pause->holds_all || ring_call_writes(ring));
+        if (ring->is_closing || ring->awaits_pause || !usage_admits(&ring->session->meter)) {
             break;
         }
         ring->session->meter.counts[USAGE_REQUESTS]++;

@@ -31,6 +31,7 @@ struct ring_session {
     uint64_t held_until_ms;
     uint64_t began_us; /* When `node_request` was submitted, from metrics_begin. */
     bool is_waiting;   /* Waits for the node, or for the cluster to form. */
+    bool awaits_pause; /* The next call stays in the input until CLIENT PAUSE ends. */
     bool is_closing;   /* Invalid Thrift, or one connection too many; nothing more is read. */
 
     /* The request about a key. */
@@ -58,6 +59,8 @@ struct ring_session *ring_session_new(struct session *session);
 void ring_session_free(struct ring_session *ring);
 void ring_session_process(struct ring_session *ring);
 bool ring_session_is_full(const struct ring_session *ring);
+/* Whether ring->call may change data. */
+bool ring_call_writes(const struct ring_session *ring);
 
 /* Serves the calls that were held back while the cluster formed, once it has formed or their wait
  * has timed out. */

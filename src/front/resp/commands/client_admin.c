@@ -10,9 +10,6 @@
 #include "front/subcommand.h"
 #include "node/links/broadcast.h"
 
-/* Flags of the broadcast. */
-#define AS_REDIS 1U
-
 enum client_type { CLIENT_ANY, CLIENT_NORMAL, CLIENT_PUBSUB, CLIENT_REPLICATION };
 
 /* A parsed command, which borrows its words. Zeroed filters match all connections. */
@@ -31,6 +28,7 @@ struct order {
     bool is_error; /* UNBLOCK with ERROR. */
     int64_t pause_ms;
     bool pauses_all;
+    bool is_reminder;
 };
 
 /* The combined result of all nodes. */
@@ -247,10 +245,14 @@ static void apply_order(struct front *front,
                         struct outcome *outcome)
 {
     if (order->command == CMD_CLIENT_PAUSE) {
-        pause_begin(front, (uint64_t)order->pause_ms, order->pauses_all);
+        if (!order->is_reminder || !front->pause.is_told) {
+            outcome->count = pause_begin(front, (uint64_t)order->pause_ms, order->pauses_all);
+        }
+        front->pause.is_told |= !order->is_reminder;
         return;
     }
     if (order->command == CMD_CLIENT_UNPAUSE) {
+        front->pause.is_told = true;
         pause_end(front);
         return;
     }
@@ -266,6 +268,18 @@ static void apply_order(struct front *front,
     }
 }
 
+void client_admin_print(
+    struct buf *message, uint8_t flags, uint64_t caller, const struct bytes *words, size_t count)
+{
+    buf_append_uint(message, CLIENT_ADMIN_TAG, 1);
+    buf_append_uint(message, flags, 1);
+    buf_append_uint(message, caller, 8);
+    buf_append_uint(message, count, 4);
+    for (size_t i = 0; i < count; i++) {
+        buf_append_sized(message, words[i]);
+    }
+}
+
 void client_admin_receive(struct front *front,
                           struct bytes message,
                           size_t room,
@@ -273,7 +287,9 @@ void client_admin_receive(struct front *front,
 {
     struct reader r = reader_of(message);
     (void)read_u8(&r);
-    struct order order = {.is_as_redis = (read_u8(&r) & AS_REDIS) != 0};
+    const uint8_t flags = read_u8(&r);
+    struct order order = {.is_as_redis = (flags & CLIENT_ADMIN_AS_REDIS) != 0,
+                          .is_reminder = (flags & CLIENT_ADMIN_REMINDER) != 0};
     order.caller = read_u64(&r);
     const size_t count = read_u32(&r);
     if (count < 2 || count > reader_left(&r) / 4) {
@@ -376,8 +392,7 @@ static void on_answer(struct broadcast *broadcast, struct bytes answer)
 }
 
 /* Returns a node whose missing answer makes the reply incomplete, or NODE_NONE. A disconnected node
- * counts as stopped, except for CLIENT KILL and PAUSE, whose caller relies on its clients being
- * closed or held. */
+ * counts as stopped, except for CLIENT KILL, whose caller relies on its clients being closed. */
 static node_id missing_node(const struct survey *survey)
 {
     const struct broadcast *broadcast = &survey->broadcast;
@@ -385,8 +400,7 @@ static node_id missing_node(const struct survey *survey)
     if (survey->names_one && is_found) {
         return NODE_NONE;
     }
-    const bool needs_all =
-        survey->form.command == CMD_CLIENT_KILL || survey->form.command == CMD_CLIENT_PAUSE;
+    const bool needs_all = survey->form.command == CMD_CLIENT_KILL;
     return broadcast->silent == NODE_NONE && needs_all ? broadcast->disconnected
                                                        : broadcast->silent;
 }
@@ -445,17 +459,15 @@ struct resp_task *start_client_admin(struct call *call)
     if (!call_enter_subcommand(call) || !parse_own(call, &order)) {
         return NULL;
     }
+    if (order.command == CMD_CLIENT_PAUSE) {
+        return start_pause(call, (uint64_t)order.pause_ms, order.pauses_all);
+    }
     struct survey *survey = heap_alloc(sizeof *survey);
     survey->base = (struct resp_task){.run = run, .abandon = abandon, .runs_alone = true};
     survey->broadcast = (struct broadcast){.answered = on_answer, .done = on_done};
     survey->form = form_of(call);
-    buf_append_uint(&survey->message, CLIENT_ADMIN_TAG, 1);
-    buf_append_uint(&survey->message, order.is_as_redis ? AS_REDIS : 0, 1);
-    buf_append_uint(&survey->message, order.caller, 8);
-    buf_append_uint(&survey->message, call->arg_count, 4);
-    for (size_t i = 0; i < call->arg_count; i++) {
-        buf_append_sized(&survey->message, call->args[i]);
-    }
+    client_admin_print(&survey->message, order.is_as_redis ? CLIENT_ADMIN_AS_REDIS : 0,
+                       order.caller, call->args, call->arg_count);
     survey->names_one = order.id_count == 1 || order.address != NULL;
     if (!call_can_broadcast(call, buf_size(&survey->message))) {
         free_survey(survey);

@@ -14,11 +14,17 @@ struct front;
 
 /* The first byte of the broadcast. */
 #define CLIENT_ADMIN_TAG 'C'
+/* Its flags. */
+#define CLIENT_ADMIN_AS_REDIS 1U
+#define CLIENT_ADMIN_REMINDER 2U /* A node repeats its pause (pause.h). */
 
 /* Returns whether start_client_admin serves this call of CLIENT, instead of its `answer`
  * handler. */
 bool client_admin_covers_cluster(const struct call *call);
 struct resp_task *start_client_admin(struct call *call);
+/* Appends the broadcast for the command with these words. */
+void client_admin_print(
+    struct buf *message, uint8_t flags, uint64_t caller, const struct bytes *words, size_t count);
 /* Appends this node's answer, of about `room` bytes at most; nothing if the message is malformed.
  */
 void client_admin_receive(struct front *front,

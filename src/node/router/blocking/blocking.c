@@ -28,6 +28,7 @@ struct waits *waits_of(struct router *router)
     list_init(&waits->all_channels);
     list_init(&waits->all_sessions);
     list_init(&waits->unplaced);
+    list_init(&waits->held);
     list_init(&waits->changed);
     list_init(&waits->uncaptured);
     waits->tick_at_ms = UINT64_MAX;

@@ -50,6 +50,11 @@ void registration_schedule(struct waiter *waiter)
                    waiter->began_ms + REGISTRATION_DELAY_MS);
 }
 
+bool registration_is_pending(const struct waiter *waiter)
+{
+    return waiter->registration != NULL && !waiter->registration->is_done;
+}
+
 bool registration_await(struct waiter *waiter, void (*done)(struct waiter *waiter))
 {
     registration_schedule(waiter);

@@ -10,6 +10,8 @@
 size_t registration_memory(const struct waiter *waiter);
 /* Schedules the registration. Does nothing for other commands, or if it is already scheduled. */
 void registration_schedule(struct waiter *waiter);
+/* Whether the registration is scheduled or under way. */
+bool registration_is_pending(const struct waiter *waiter);
 /* Sends the registration without delay. Returns false if there is none to wait for. Otherwise
  * `done` is called at its end, maybe from within this call. */
 bool registration_await(struct waiter *waiter, void (*done)(struct waiter *waiter));

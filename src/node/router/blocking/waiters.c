@@ -77,6 +77,7 @@ static void detach_waiter(struct waiter *waiter)
         withdraw_waiter(&waiter->children[i]);
     }
     registration_end(waiter);
+    list_remove(&waiter->held_link);
     timer_heap_clear(&waits->timers, &waiter->timer);
     waits->memory -= memory_of(waiter);
     request_move(waiter->request, REQUEST_DONE);
@@ -151,12 +152,35 @@ bool router_unblock(struct router *router, struct node_request *request, struct 
         return false;
     }
     Q_CHECK(waiter->router == router && reply.size > 0);
-    if (waiter->state == WAITER_TRYING) {
+    if (waiter->state == WAITER_TRYING && list_is_empty(&waiter->held_link)) {
         buf_append(&waiter->last_reply, reply);
     } else {
         interrupt_pipeline(waiter, reply);
     }
     return true;
+}
+
+static bool may_write_when_held(const struct waiter *waiter)
+{
+    return waiter->parent == NULL && op_writes(waiter->blocking.command.op) &&
+           (!waiter->is_blocked || waiter->request->is_taking || registration_is_pending(waiter));
+}
+
+size_t router_hold_pops(struct router *router, bool is_held)
+{
+    struct waits *waits = waits_of(router);
+    waits->holds_pops = is_held;
+    if (!is_held && !list_is_empty(&waits->held)) {
+        waits_tick_within(router, 0);
+    }
+    size_t count = 0;
+    struct hash_entry *link = NULL;
+    for (size_t at = 0; (link = hash_table_next_chain(&waits->waiters, &at)) != NULL; at++) {
+        for (; link != NULL; link = link->next) {
+            count += may_write_when_held(LIST_ITEM(link, struct waiter, id_link));
+        }
+    }
+    return count;
 }
 
 /* ---- steps ---- */
@@ -198,6 +222,15 @@ static void send_step(struct waiter *waiter, enum waiter_state state, struct req
  * earlier ones empty. */
 static void send_attempt(struct waiter *waiter, uint32_t key)
 {
+    struct waits *waits = waits_of(waiter->router);
+    if (waits->holds_pops && op_writes(waiter->blocking.command.op)) {
+        router_cancel(waiter->router, &waiter->step);
+        waiter->state = WAITER_TRYING;
+        waiter->held_key = key;
+        list_append(&waits->held, &waiter->held_link);
+        waiter_blocked(waiter);
+        return;
+    }
     struct bytes room[BLOCKING_ATTEMPT_WORDS];
     const bool takes_first = key == 0 && !waiter->is_overdue;
     send_step(waiter, WAITER_TRYING, blocking_attempt(&waiter->blocking, takes_first, room));
@@ -525,6 +558,7 @@ void blocking_submit(struct router *router, struct node_request *request)
     waiter->began_ms = router->ctx->now_ms;
     waiter->is_new = true;
     list_init(&waiter->link);
+    list_init(&waiter->held_link);
     hash_link_add(&waits->waiters, &waiter->id_link, waiter->id);
     waits->memory += memory_of(waiter);
     request_begin_work(request, REQUEST_BLOCKED, waiter, cancel_waiter);
@@ -634,10 +668,15 @@ void waiter_displace(struct waiter *waiter)
 
 void waiters_place(struct router *router)
 {
+    struct waits *waits = waits_of(router);
+    while (!waits->holds_pops && !list_is_empty(&waits->held)) {
+        struct waiter *waiter = LIST_ITEM(waits->held.next, struct waiter, held_link);
+        list_remove(&waiter->held_link);
+        send_attempt(waiter, waiter->held_key);
+    }
     /* Detach the list first: a waiter that is refused at once goes to the end of the same list. */
-    struct list *unplaced = &waits_of(router)->unplaced;
     struct list due;
-    list_take_all(&due, unplaced);
+    list_take_all(&due, &waits->unplaced);
     while (!list_is_empty(&due)) {
         struct waiter *waiter = LIST_ITEM(due.next, struct waiter, link);
         list_remove(&waiter->link);

@@ -19,6 +19,8 @@ struct waits {
     struct hash_table channels; /* By group. */
     struct list all_channels;
     struct list unplaced; /* Waiters that have to find their shard again. */
+    struct list held;     /* Waiters whose attempts wait for the end of `holds_pops`. */
+    bool holds_pops;      /* See router_hold_pops. */
     /* The timeouts of waiters. The router's sorted list of deadlines would be slow for them,
      * because it is efficient only if nearly all timeouts are equally long. */
     struct timer_heap timers;
@@ -54,7 +56,7 @@ enum waiter_state {
     WAITER_LOCATING, /* A read finds the shard, the leader and the meaning of XREAD's "$". */
     WAITER_WAITING,
     WAITER_CHECKING, /* Timed out; a read confirms that no element is there. */
-    WAITER_TRYING    /* An attempt is under way. */
+    WAITER_TRYING    /* An attempt is under way, or is held. */
 };
 
 struct waiter {
@@ -66,6 +68,8 @@ struct waiter {
     struct registration *registration;
     struct hash_link id_link;
     struct list link;             /* In its channel, or in waits->unplaced. */
+    struct list held_link;        /* In waits->held. Not used by a child. */
+    uint32_t held_key;            /* The key of the held attempt. */
     struct wait_channel *channel; /* NULL = none. */
     /* A waiter whose keys are in several shards has no channel. It has a child for each key, which
      * waits in its place and passes grants on. */
@@ -140,6 +144,7 @@ void waiter_missed(struct waiter *waiter, struct bytes reply);
 void waiter_cut_off(struct waiter *waiter);
 /* Takes the waiter out of its channel, so that it has to find its shard again. */
 void waiter_displace(struct waiter *waiter);
+/* Continues the waiters that are unplaced, and those that are no longer held. */
 void waiters_place(struct router *router);
 void waiters_expire(struct router *router);
 void waiters_stop(struct router *router);

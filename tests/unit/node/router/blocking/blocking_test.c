@@ -60,6 +60,50 @@ TEST(waiters_on_any_node_are_served_in_order_of_arrival)
     close_all();
 }
 
+TEST(held_waiters_take_nothing_and_keep_their_order)
+{
+    const node_id leader = open_one_shard(&world, 3);
+    const node_id other = node_beside(&world, leader, true);
+    struct router *router = world.places[other].node->router;
+    const struct answer *first = block(other, "BLPOP q 0");
+    const struct answer *second = block(other, "BLPOP q 0");
+    EXPECT(router_hold_pops(router, true) == 0);
+    EXPECT(node_says(&world, leader, "RPUSH q a b", "2"));
+    world_run_for(&world, 5000);
+    EXPECT(first->count == 0 && second->count == 0 && node_says(&world, leader, "LLEN q", "2"));
+    EXPECT(router_hold_pops(router, false) == 0);
+    world_run_for(&world, 50);
+    EXPECT(says(first, "q a") && says(second, "q b"));
+    close_all();
+}
+
+TEST(a_held_waiter_whose_client_leaves_takes_nothing)
+{
+    const node_id leader = open_one_shard(&world, 3);
+    struct router *router = world.places[leader].node->router;
+    (void)block(leader, "BLPOP q 0");
+    EXPECT(router_hold_pops(router, true) == 0);
+    EXPECT(node_says(&world, leader, "RPUSH q a", "1"));
+    world_run_for(&world, 50);
+    caller_close(&callers[--caller_count]);
+    EXPECT(router_hold_pops(router, false) == 0);
+    world_run_for(&world, 50);
+    EXPECT(node_says(&world, leader, "LLEN q", "1"));
+    close_all();
+}
+
+TEST(a_waiter_may_write_until_its_consumer_is_created)
+{
+    const node_id leader = open_one_shard(&world, 3);
+    struct router *router = world.places[leader].node->router;
+    EXPECT(node_says(&world, leader, "XGROUP CREATE s g $ MKSTREAM", "OK"));
+    (void)block(leader, "XREADGROUP GROUP g c BLOCK 0 STREAMS s >");
+    EXPECT(router_hold_pops(router, true) == 1);
+    world_run_for(&world, 200);
+    EXPECT(router_hold_pops(router, true) == 0);
+    close_all();
+}
+
 static enum world_verdict count_waits(struct world *same, const struct world_message *message)
 {
     *(size_t *)same->judge_context += world_message_type(message) == PEER_WAIT;
