@@ -11,10 +11,12 @@
 #include "node/node.h"
 #include "node/raft/checksum/checksum.h"
 #include "node/raft/rollback_driver.h"
+#include "node/raft/snapshot/status.h"
 #include "node/router/blocking/waits.h"
 #include "node/router/read/time_tick.h"
 #include "node/router/request/requests.h"
 #include "node/router/request/router_state.h"
+#include "node/router/scripts/scripting.h"
 
 #include <stdio.h>
 
@@ -134,6 +136,8 @@ void node_status(const struct node *node, struct node_status *out_status)
         out_status->awaited_keys = waits->key_count;
         out_status->awaited_group_keys = waits->group_key_count;
     }
+    out_status->snapshots_sent = snapshot_sent_count(node->groups);
+    out_status->lua_bytes = scripting_lua_size(node->router->scripting);
     out_status->messages_dropped = broadcasts_dropped(node->links);
     for (size_t place = 0; place < node_group_count(node->groups); place++) {
         out_status->stored_keys += groups_replica(node->groups, node_group_at(node->groups, place))

@@ -55,6 +55,8 @@ struct node_status {
     size_t awaited_keys;       /* Keys of all blocking commands here, counted for each command. */
     size_t awaited_group_keys; /* Those of XREADGROUP, which ends if its key is deleted. */
     uint64_t stored_keys;      /* Keys in the local Raft replicas that keep a key count. */
+    uint64_t snapshots_sent;   /* Snapshots that this node has delivered since start. */
+    size_t lua_bytes;          /* The Lua states that it keeps for compiled scripts. */
     uint64_t messages_dropped; /* Pub/sub messages dropped because a peer did not answer. */
     /* Reads confirmed as leader since start, by method. */
     uint64_t lease_reads;

@@ -270,6 +270,7 @@ static void fill_front(struct server *server)
     }
     (void)hex_write(bytes_of(random, sizeof random), front->run_id);
     front->started_at_ms = clock_monotonic_ms();
+    front->started_at_s = clock_wall_ms() / 1000;
     front->process_id = getpid();
     front->value_size_max = server->config.node.value_size_max;
     front->bitmap_size_max = server->config.node.bitmap_size_max;

@@ -123,6 +123,7 @@ struct front {
     const struct env *env;
     char run_id[41];        /* 40 hex digits, for INFO and HELLO. */
     uint64_t started_at_ms; /* Monotonic. */
+    uint64_t started_at_s;  /* Since 1970. */
     char http_date[32];     /* For the Date header. The owner keeps it current, or empty. */
     int process_id;         /* For INFO. */
     bool checks_access;     /* Users exist or may exist. Set by `directory`. */

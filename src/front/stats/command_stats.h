@@ -73,6 +73,7 @@ struct command_stats {
     uint64_t expired_before;
     uint64_t expired_fields_before;
     uint64_t evicted_before;
+    uint64_t snapshots_before;
     struct client_traffic traffic_before;
 };
 

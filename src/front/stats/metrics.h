@@ -20,6 +20,7 @@ struct front_history;
 /* Resource usage of the whole process, for INFO. */
 struct process_usage {
     uint64_t allocated_bytes;
+    uint64_t active_bytes; /* The pages that hold those allocations. */
     uint64_t resident_bytes;
     uint64_t resident_peak_bytes;
     uint64_t user_us;

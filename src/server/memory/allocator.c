@@ -264,10 +264,13 @@ struct process_usage allocator_process_usage(void)
     ssize_t epoch = 1;
     control("epoch", &epoch); /* Refreshes the statistics. */
     size_t allocated = 0;
+    size_t active = 0;
     size_t size = sizeof allocated;
-    const bool is_known =
-        mallctl != NULL && mallctl("stats.allocated", &allocated, &size, NULL, 0) == 0;
+    const bool is_known = mallctl != NULL &&
+                          mallctl("stats.allocated", &allocated, &size, NULL, 0) == 0 &&
+                          mallctl("stats.active", &active, &size, NULL, 0) == 0;
     return (struct process_usage){.allocated_bytes = is_known ? allocated : resident,
+                                  .active_bytes = is_known ? active : resident,
                                   .resident_bytes = resident,
                                   .resident_peak_bytes = peak > resident ? peak : resident,
                                   .user_us = microseconds_of(used.ru_utime),

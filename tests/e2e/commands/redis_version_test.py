@@ -97,8 +97,10 @@ def commands():
     equal(missing, [], "options that the reference lacks")
 
 
-@case("INFO has every section and field of Redis once, and numbers where Redis has them")
+@case("INFO has Redis's fields once, except the documented ones, and numbers where Redis has them")
 def info_fields():
+    text = (ROOT / "docs/reference/info.md").read_text()
+    absent = re.findall(r"`([\w*]+)`", re.search(r"^Left out.*", text, re.M)[0])
     redis().ok("CONFIG", "SET", "appendonly", "yes")
     wait_until(lambda: "aof_base_size" in info(redis()), IO_LIMIT_S, "the fields of the AOF")
     with connect() as client:
@@ -112,6 +114,9 @@ def info_fields():
             for name, value in info(redis(), section).items():
                 if re.fullmatch(r"(cmdstat|latency_percentiles_usec)_(?!set$).*|errorstat.*|db0",
                                 name):
+                    continue
+                if any(fnmatch.fnmatch(name, pattern) for pattern in absent):
+                    expect(name not in ours, name)
                     continue
                 expect(name in ours, name)
                 for number in r"-?\d{1,19}", r"\d+\.\d+", r"\d+\.\d+%":

@@ -211,6 +211,27 @@ def disconnected_node():
             client.ok("CLIENT", "UNPAUSE")
 
 
+@case("INFO counts Lua's memory, the allocator's pages and the snapshots that a node has sent")
+def real_values():
+    def field(node, name):
+        with Resp(cluster.resp(node), WAIT_S) as client:
+            return int(client.ok("INFO").split(f"\n{name}:".encode())[1].split()[0])
+
+    with Serve(2, ["--shards", 1]) as cluster:
+        cluster.start(1, cluster=f"127.0.0.1:{cluster.peer(1)}")
+        cluster.wait_ready([1])
+        equal([field(1, "used_memory_lua"), field(1, "sync_full")], [0, 0])
+        expect(field(1, "allocator_active") > 0)
+        with Resp(cluster.resp(1), WAIT_S) as client:
+            for _ in range(2):
+                client.ok("EVAL", "return redis.call('incr', 'k')", 0)
+            expect(field(1, "used_memory_lua") > 0)
+            process = cluster.processes[1]
+            cluster.start(2, cluster=None, join=f"127.0.0.1:{cluster.peer(1)}")
+            wait_until(lambda: "event=snapshot_sent" in process.stderr(), WAIT_S, "a snapshot")
+            expect(field(1, "sync_full") > 0)
+
+
 @case("CONFIG SET timeout closes idle connections")
 def idle_timeout():
     with connect(2) as client:

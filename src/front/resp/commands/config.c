@@ -579,6 +579,7 @@ void answer_config_resetstat(struct call *call)
         struct command_stats *stats = &front->metrics->commands;
         memset(stats, 0, sizeof *stats);
         stats->connections_before = front->next_session_id - 1;
+        stats->snapshots_before = status.snapshots_sent;
         stats->expired_before = status.expired_keys;
         stats->expired_fields_before = status.expired_fields;
         stats->evicted_before = eviction_stats_total(front->node->groups).evicted_keys;

@@ -1,5 +1,6 @@
 #include "front/resp/commands/info.h"
 
+#include "base/min_max.h"
 #include "base/os/heap.h"
 #include "db/redis_version.h"
 #include "front/pubsub/channels.h"
@@ -189,6 +190,11 @@ static void info_memory(struct buf *out, const struct report *report)
         buf_append_format(out,
                           "allocator_allocated:%" PRIu64 "\r\nallocator_resident:%" PRIu64 "\r\n",
                           usage->allocated_bytes, usage->resident_bytes);
+        buf_append_format(out,
+                          "allocator_active:%" PRIu64 "\r\nallocator_frag_ratio:%.2f\r\n"
+                          "allocator_frag_bytes:%" PRIu64 "\r\n",
+                          usage->active_bytes, (double)usage->active_bytes / allocated,
+                          minus_u64(usage->active_bytes, usage->allocated_bytes));
         print_size(out, "total_system_memory", usage->machine_bytes);
     }
     const struct function_index *functions = &front_function_cache(report->session->front)->index;
@@ -199,6 +205,7 @@ static void info_memory(struct buf *out, const struct report *report)
     const size_t scripts_size = resp_scripts_cached_size(report->front);
     buf_append_format(out, "used_memory_scripts_eval:%zu\r\n", scripts_size);
     print_size(out, "used_memory_scripts", scripts_size);
+    print_size(out, "used_memory_lua", report->status.lua_bytes);
     const struct preload_status preload = preload_status(report->front->node->ctx);
     /* Rounded down, so that 100 means all. */
     buf_append_format(out, "data_in_memory_perc:%.2f%%\r\npreloading:%d\r\n",
@@ -208,8 +215,8 @@ static void info_memory(struct buf *out, const struct report *report)
     info_eviction(out, report);
 }
 
-/* Except for `loading` and the size of the log, these values are constant: every acknowledged write
- * is on disk, and a node that cannot write its log stops. */
+/* The RDB fields are those of a Redis that has never saved, so that no monitor sees a backup. The
+ * status of the log is constant: a node that cannot write it stops. */
 static void info_persistence(struct buf *out, const struct report *report)
 {
     const struct node_context *ctx = report->front->node->ctx;
@@ -219,9 +226,18 @@ static void info_persistence(struct buf *out, const struct report *report)
     buf_append_format(out, "aof_current_size:%" PRIu64 "\r\n", report->status.wal.disk_bytes);
     buf_append_text(out, "aof_enabled:1\r\nasync_loading:0\r\n"
                          "rdb_bgsave_in_progress:0\r\naof_rewrite_in_progress:0\r\n");
-    buf_append_format(out, "rdb_changes_since_last_save:0\r\nrdb_last_save_time:%" PRIu64 "\r\n",
-                      front_wall_ms(report->front) / 1000);
-    buf_append_text(out, "rdb_last_bgsave_status:ok\r\naof_rewrite_scheduled:0\r\n"
+    const struct command_counts *counts = report->stats->commands;
+    uint64_t writes = 0;
+    for (size_t id = 0; id < CMD_LIMIT; id++) {
+        const bool is_write = (command_rows[id].flags & COMMAND_WRITE) != 0 && id != CMD_EXEC;
+        writes += is_write ? counts[id].calls - counts[id].failed : 0;
+    }
+    const uint64_t saves = counts[CMD_SAVE].failed + counts[CMD_BGSAVE].failed;
+    buf_append_format(out,
+                      "rdb_changes_since_last_save:%" PRIu64 "\r\nrdb_last_save_time:%" PRIu64
+                      "\r\nrdb_last_bgsave_status:%s\r\n",
+                      writes, report->front->started_at_s, saves > 0 ? "err" : "ok");
+    buf_append_text(out, "aof_rewrite_scheduled:0\r\n"
                          "aof_last_bgrewrite_status:ok\r\naof_last_write_status:ok\r\n");
 }
 
@@ -296,7 +312,9 @@ static void info_stats(struct buf *out, const struct report *report)
         "acl_access_denied_auth:%" PRIu64 "\r\nacl_access_denied_cmd:%" PRIu64
         "\r\nacl_access_denied_key:%" PRIu64 "\r\nacl_access_denied_channel:%" PRIu64 "\r\n",
         stats->denied_logins, stats->denied_commands, stats->denied_keys, stats->denied_channels);
-    buf_append_text(out, "sync_full:0\r\nsync_partial_ok:0\r\nsync_partial_err:0\r\n"
+    buf_append_format(out, "sync_full:%" PRIu64 "\r\n",
+                      report->status.snapshots_sent - stats->snapshots_before);
+    buf_append_text(out, "sync_partial_ok:0\r\nsync_partial_err:0\r\n"
                          "latest_fork_usec:0\r\ntotal_forks:0\r\n");
 }
 

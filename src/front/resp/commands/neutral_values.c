@@ -10,15 +10,10 @@ static const struct {
      "monotonic_clock:POSIX atomicvar_api:c11-builtin gcc_version:0.0.0 process_supervised:no "
      "hz:10 configured_hz:10 lru_clock:0 executable:quorate config_file: "},
     {"MEMORY",
-     "used_memory_overhead:0 used_memory_startup:0 "
-     "allocator_active:0 allocator_muzzy:0 used_memory_lua:0 "
-     "used_memory_vm_eval:0 used_memory_lua_human:0B "
-     "used_memory_vm_functions:0 used_memory_vm_total:0 used_memory_vm_total_human:0B "
-     "used_memory_functions:0 "
-     "allocator_frag_ratio:1.00 allocator_frag_bytes:0 allocator_rss_ratio:1.00 "
+     "used_memory_overhead:0 used_memory_startup:0 allocator_muzzy:0 allocator_rss_ratio:1.00 "
      "allocator_rss_bytes:0 rss_overhead_ratio:1.00 rss_overhead_bytes:0 "
-     "mem_not_counted_for_evict:0 mem_replication_backlog:0 mem_total_replication_buffers:0 "
-     "mem_clients_slaves:0 mem_cluster_links:0 mem_aof_buffer:0 mem_allocator:jemalloc "
+     "mem_not_counted_for_evict:0 mem_replication_backlog:0 "
+     "mem_clients_slaves:0 mem_aof_buffer:0 mem_allocator:jemalloc "
      "mem_overhead_db_hashtable_rehashing:0 active_defrag_running:0 lazyfree_pending_objects:0 "
      "lazyfreed_objects:0 "},
     {"PERSISTENCE",
@@ -26,16 +21,13 @@ static const struct {
      "current_save_keys_processed:0 current_save_keys_total:0 rdb_last_bgsave_time_sec:-1 "
      "rdb_current_bgsave_time_sec:-1 rdb_saves:0 rdb_last_cow_size:0 "
      "rdb_last_load_keys_expired:0 rdb_last_load_keys_loaded:0 aof_last_rewrite_time_sec:-1 "
-     "aof_current_rewrite_time_sec:-1 aof_rewrites:0 aof_rewrites_consecutive_failures:0 "
+     "aof_current_rewrite_time_sec:-1 aof_rewrites_consecutive_failures:0 "
      "aof_last_cow_size:0 module_fork_in_progress:0 module_fork_last_cow_size:0 "
      "aof_base_size:0 aof_pending_rewrite:0 aof_buffer_length:0 "
      "aof_pending_bio_fsync:0 aof_delayed_fsync:0 "},
     {"STATS",
-     "total_net_repl_input_bytes:0 total_net_repl_output_bytes:0 "
-     "instantaneous_input_repl_kbps:0.00 instantaneous_output_repl_kbps:0.00 "
      "expired_stale_perc:0.00 expired_time_cap_reached_count:0 expire_cycle_cpu_milliseconds:0 "
-     "evicted_scripts:0 total_eviction_exceeded_time:0 "
-     "current_eviction_exceeded_time:0 migrate_cached_sockets:0 slave_expires_tracked_keys:0 "
+     "migrate_cached_sockets:0 slave_expires_tracked_keys:0 "
      "active_defrag_hits:0 active_defrag_misses:0 active_defrag_key_hits:0 "
      "active_defrag_key_misses:0 total_active_defrag_time:0 current_active_defrag_time:0 "
      "unexpected_error_replies:0 dump_payload_sanitizations:0 "

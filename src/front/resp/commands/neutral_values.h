@@ -1,5 +1,5 @@
 /* Constant values for the INFO fields and CONFIG settings of Redis 7.4 that have no meaning in
- * Quorate. Programs look them up by name, so each must exist. docs/reference/info.md lists them. */
+ * Quorate. Programs look them up by name, so they exist. docs/reference/info.md lists them. */
 #ifndef Q_FRONT_RESP_COMMANDS_NEUTRAL_VALUES_H
 #define Q_FRONT_RESP_COMMANDS_NEUTRAL_VALUES_H
 

@@ -194,6 +194,7 @@ static void finish_stream(struct snapshot_sender *sender, raft_index installed)
     const struct snapshot_stream *stream = &sender->stream;
     struct replica *replica = stream->replica;
     if (stream->phase == STREAM_SENDING) {
+        replica->groups->snapshots->sent_count += installed > 0;
         log_event(LOG_INFO, "snapshot_sent", "group=%u to=%u index=%llu ok=%d bytes=%llu",
                   replica->group, stream->to, (unsigned long long)stream->header.index,
                   installed > 0, (unsigned long long)stream->acked_size);

@@ -46,6 +46,7 @@ struct snapshots {
     struct incoming_snapshot incoming;
     struct overtaking_receiver *overtaking; /* Owned; NULL = no such stream is being received. */
     struct list records;                    /* Owned. */
+    uint64_t sent_count;
 };
 
 /* status.c */

@@ -148,6 +148,11 @@ void snapshot_receive_notice(struct groups *groups, struct reader *r)
     }
 }
 
+uint64_t snapshot_sent_count(const struct groups *groups)
+{
+    return groups->snapshots->sent_count;
+}
+
 size_t snapshot_transfer_count(const struct groups *groups)
 {
     const struct list *records = &groups->snapshots->records;

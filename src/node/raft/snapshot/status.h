@@ -40,6 +40,8 @@ struct snapshot_transfer {
     enum snapshot_failure failure; /* Why the last failed attempt ended. */
 };
 
+/* The snapshots that this node has delivered since its start. */
+uint64_t snapshot_sent_count(const struct groups *groups);
 size_t snapshot_transfer_count(const struct groups *groups);
 struct snapshot_transfer snapshot_transfer_at(const struct groups *groups, size_t place);
 /* Returns a static lower-case phrase; "" for SNAPSHOT_FAILURE_NONE. */

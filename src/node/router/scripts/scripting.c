@@ -110,6 +110,11 @@ static struct speculation *speculation_at(struct list *link)
     return LIST_ITEM(link, struct speculation, link);
 }
 
+size_t scripting_lua_size(const struct scripting *scripting)
+{
+    return scripting != NULL ? sandbox_compiled_size(scripting->sandbox) : 0;
+}
+
 void scripting_free(struct scripting *scripting)
 {
     if (scripting == NULL) {

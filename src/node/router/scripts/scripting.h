@@ -14,6 +14,8 @@ struct scripting;
 
 /* NULL is fine. */
 void scripting_free(struct scripting *scripting);
+/* The memory of the Lua states that are kept between runs. NULL is fine. */
+size_t scripting_lua_size(const struct scripting *scripting);
 /* Call these first and last in a turn. */
 void scripting_begin_turn(struct router *router);
 void scripting_end_turn(struct router *router);
