@@ -44,7 +44,8 @@ class Data:
             node.start_all()
             fill = [("SETRANGE", i, VALUE_SIZE - noise, os.urandom(noise)) for i in range(keys)]
             equal(set(pipelined(node.resp(1), fill)), {VALUE_SIZE})
-            equal(next(pipelined(node.resp(1), [("BGSAVE",)])), "Background saving started")
+            equal(next(pipelined(node.resp(1), [("BGREWRITEAOF",)])),
+                  "Background append only file rewriting started")
             wait_until(lambda: metric_at(node.http(1), "data_level0_files") < 4, LIMIT_S,
                        "the files are compacted")
             node.processes[1].stop(limit_s=LIMIT_S)

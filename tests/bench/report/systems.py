@@ -304,7 +304,7 @@ class Quorate(System):
         """The flush of the write-back cache, and with it any compaction that it makes due."""
         for node in self.processes:
             with self.client(node) as client:
-                client.ok("BGSAVE")
+                client.ok("BGREWRITEAOF")
         self.settle()
 
     def stay_busy(self):

@@ -223,7 +223,7 @@ def many_subscriptions():
 @case("the small server commands answer as redis-server does")
 def small_commands():
     lines = """ACL GENPASS 0; ACL GENPASS 5000; ACL DRYRUN nobody GET k; ACL DRYRUN default NOSUCH
-        ACL DRYRUN default GET; ACL DRYRUN default GET k; BGSAVE now; SAVE; BGSAVE; REPLICAOF no one
+        ACL DRYRUN default GET; ACL DRYRUN default GET k; REPLICAOF no one
         SLAVEOF no one; MODULE LIST; LATENCY HISTORY other; COMMAND GETKEYSANDFLAGS MGET a b
         COMMAND GETKEYSANDFLAGS PING x; CLIENT PAUSE x; CLIENT PAUSE 1 READ; CLIENT UNPAUSE"""
     with connect(4) as ours, connect_to_redis() as redis:
@@ -232,11 +232,30 @@ def small_commands():
         passwords = [ours.ok("ACL", "GENPASS", *bits) for bits in ((), (), (5,), (4096,))]
         equal([len(password) for password in passwords], [64, 64, 2, 1024])
         expect(passwords[0] != passwords[1] and re.fullmatch(b"[0-9a-f]+", passwords[3]))
-        expect(0 <= int(ours.ok("TIME")[0]) - ours.ok("LASTSAVE") + LIMIT_S <= LIMIT_S)
         contains(ours.ok("LOLWUT"), "Redis ver.")
         contains(str(ours.command("REPLICAOF", "127.0.0.1", 1)), "quorate member add")
         names = ours.ok("MEMORY", "STATS")[::2]
         expect(b"total.allocated" in names and set(names) <= set(redis.ok("MEMORY", "STATS")[::2]))
+
+
+@case("SAVE and BGSAVE name the tools that take backups, and nothing reports a saved file")
+def save():
+    with connect(3) as client:
+        before = info(client, "persistence")
+        equal(before["rdb_last_bgsave_status"], "ok")
+        client.ok("SET", "unsaved", 1)
+        for words in (["SAVE"], ["BGSAVE"], ["BGSAVE", "SCHEDULE"]):
+            contains(str(client.command(*words)), "`quorate backup`, or `quorate export rdb`")
+        asked_at = client.ok("TIME")[0]
+        wait_until(lambda: client.ok("TIME")[0] != asked_at, LIMIT_S, "the next second")
+        after = info(client, "persistence")
+        equal([client.ok("LASTSAVE"), int(after["rdb_last_save_time"])],
+              [int(before["rdb_last_save_time"])] * 2)
+        expect(0 < client.ok("LASTSAVE") <= int(asked_at))
+        equal(after["rdb_last_bgsave_status"], "err")
+        equal(int(after["rdb_changes_since_last_save"]),
+              int(before["rdb_changes_since_last_save"]) + 1)
+        contains(str(client.command("BGREWRITEAOF")), "Background append only file rewriting")
 
 
 @case("ZRANK takes WITHSCORE and still takes a level, and SLOWLOG has the name as it was sent")

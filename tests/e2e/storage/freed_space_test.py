@@ -42,7 +42,7 @@ def expect_space_back(what, command_of, delete):
             client.ok("SELECT", 1)
             for number in range(SIZE_MIB):
                 client.ok(*command_of(number, [random.randbytes(MIB // 256) for _ in range(256)]))
-            client.ok("BGSAVE")
+            client.ok("BGREWRITEAOF")
             wait_until(lambda: metric_mib(node, "data_bytes") > SIZE_MIB, LIMIT_S, "it is flushed")
             began = time.monotonic()
             delete(node, client)

@@ -83,42 +83,33 @@ void answer_lolwut(struct call *call)
 
 /* ---- persistence: a write is on disk before it is acknowledged ---- */
 
+/* SAVE and BGSAVE. After an OK, a backup script would copy no file, or one that Redis has left. */
 void answer_save(struct call *call)
 {
-    resp_print_ok(call->out);
+    resp_print_error_format(call->out, "ERR",
+                            "Quorate writes no dump.rdb: use `quorate backup`, or `quorate export "
+                            "rdb` for that file. Every acknowledged write is on disk already");
 }
 
+/* It never changes, because scripts take a change for the end of a save. */
 void answer_lastsave(struct call *call)
 {
-    resp_print_integer(call->out, (int64_t)(front_wall_ms(call->resp->session->front) / 1000));
-}
-
-/* `started` is Redis's exact reply, which libraries check for. */
-static void begin_checkpoint(struct call *call, const char *started)
-{
-    const int err = node_checkpoint(call->resp->session->front->node->control);
-    if (err == Q_OK) {
-        resp_print_status(call->out, bytes_of_text(started));
-    } else if (err == Q_EBUSY) {
-        resp_print_error_format(call->out, "ERR", "Background save already in progress");
-    } else {
-        resp_print_error_format(call->out, "ERR", "the checkpoint failed: %s", err_text(err));
-    }
-}
-
-void answer_bgsave(struct call *call)
-{
-    if (call->arg_count > 2 ||
-        (call->arg_count == 2 && !bytes_equal_word(call->args[1], "SCHEDULE"))) {
-        (void)call_syntax_error(call);
-        return;
-    }
-    begin_checkpoint(call, "Background saving started");
+    resp_print_integer(call->out, (int64_t)call->resp->session->front->started_at_s);
 }
 
 void answer_bgrewriteaof(struct call *call)
 {
-    begin_checkpoint(call, "Background append only file rewriting started");
+    const int err = node_checkpoint(call->resp->session->front->node->control);
+    if (err == Q_OK) {
+        /* Redis's exact reply, which libraries check for. */
+        resp_print_status(call->out,
+                          bytes_of_text("Background append only file rewriting started"));
+    } else if (err == Q_EBUSY) {
+        resp_print_error_format(call->out, "ERR",
+                                "Background append only file rewriting already in progress");
+    } else {
+        resp_print_error_format(call->out, "ERR", "the checkpoint failed: %s", err_text(err));
+    }
 }
 
 /* ---- memory ---- */
