@@ -13,7 +13,6 @@
 #include "node/leaderless/moves/life_driver.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/repair/page_reader.h"
-#include "node/router/request/requests.h"
 
 /* Replaces PAGE_WAIT_MS in a shard without writes. A successor repeats its question soon after. */
 #define QUIET_WAIT_MS 250
@@ -170,10 +169,7 @@ void predecessor_asked(struct leaderless_replica *replica,
     }
     const bool is_quiet = feed_of(reader)->applied_index == replica->machine.meta.applied_index;
     const bool is_busy = feed_of(reader)->is_busy;
-    if (!is_quiet || is_busy) {
-        pacer_note_clients(shards->ctx->pacer);
-    }
-    pacer_note_served(shards->ctx->pacer, requests_load(shards->router).served_total);
+    page_reader_note_clients(reader, !is_quiet || is_busy);
     const uint32_t wait_ms = is_busy ? BUSY_WAIT_MS : is_quiet ? QUIET_WAIT_MS : PAGE_WAIT_MS;
     bulk_scan_request(reader->scan, replica->life.sealed != 0 ? 0 : wait_ms);
 }

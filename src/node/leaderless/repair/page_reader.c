@@ -14,6 +14,7 @@
 #include "node/context/context.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/storage/expired_values.h"
+#include "node/router/request/requests.h"
 
 /* Maximum bytes of stored versions that one page may skip because the receiver has them. */
 #define SKIPPED_SIZE_MAX (8 * PAGE_SIZE)
@@ -287,6 +288,15 @@ void page_reader_begin(struct page_reader *reader, size_t keys_max)
         return;
     }
     plan_stored(reader, keys_max);
+}
+
+void page_reader_note_clients(const struct page_reader *reader, bool has_writes)
+{
+    const struct leaderless_shards *shards = reader->replica->shards;
+    if (has_writes) {
+        pacer_note_clients(shards->ctx->pacer);
+    }
+    pacer_note_served(shards->ctx->pacer, requests_load(shards->router).served_total);
 }
 
 bool page_reader_is_past_keys(const struct page_reader *reader)

@@ -81,6 +81,9 @@ void page_reader_free(struct page_reader *reader);
  * `keys_max` stored keys. The position's vector advances to the replica's own, unless the streams
  * lack some of the writes in between or these exceed one page. */
 void page_reader_begin(struct page_reader *reader, size_t keys_max);
+/* Tells the pacer of the node's clients, and of the shard's if it `has_writes` since the last page.
+ */
+void page_reader_note_clients(const struct page_reader *reader, bool has_writes);
 /* Whether no stored key can follow `position`, so that the page needs no disk read. */
 bool page_reader_is_past_keys(const struct page_reader *reader);
 /* Sends the page with `message`. */

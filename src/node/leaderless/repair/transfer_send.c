@@ -10,7 +10,6 @@
 #include "node/leaderless/repair/transfer.h"
 #include "node/leaderless/time/clock_driver.h"
 #include "node/links/pieces.h"
-#include "node/router/request/requests.h"
 
 /* Window sizes in pages. The largest window fills 1 Gbit/s at a round trip of 60 ms. */
 #define WINDOW_MIN 2
@@ -113,10 +112,7 @@ static void limit_page(struct transfer_sender *sender)
     const struct leaderless_replica *replica = sender->reader.replica;
     const struct node_context *ctx = replica->ctx;
     const uint64_t write_count = replica->machine.meta.applied_index - sender->applied_index;
-    if (write_count > 0) {
-        pacer_note_clients(ctx->pacer);
-    }
-    pacer_note_served(ctx->pacer, requests_load(replica->shards->router).served_total);
+    page_reader_note_clients(&sender->reader, write_count > 0);
     sender->reader.stored.count_max =
         max_u64(pacer_transfer_step(ctx->pacer, ctx->now_ms - sender->began_ms), write_count);
     sender->began_ms = ctx->now_ms;
