@@ -342,6 +342,7 @@ static void take_state(struct leaderless_replica *replica, const struct leaderle
     replica->newest_merged = state->newest;
     replica->knows_newest = state->knows_newest;
     replica_life_init(&replica->life, !state->is_new, state->needs_resync, state->filled);
+    replica->life.start = state->start;
     replica->resume.current = state->resume;
     if (!state->skips_stranded_scan) {
         stranded_presume(replica);
@@ -395,6 +396,9 @@ int leaderless_replica_start(struct leaderless_shards *shards,
         wal_is_cut(shards->ctx->wal) && !shards->ctx->booted && leaderless_has_state(replica);
     replica->life.needs_resync |= is_cut;
     replica->life.is_cut = is_cut && !shards->ctx->options.rebuilds_map;
+    if (!leaderless_has_state(replica) && replica->life.start.earlier_until == 0) {
+        replica->life.start.earlier_until = leaderless_own(&replica->core)->accepted;
+    }
     if (found->state == NULL || is_cut) {
         leaderless_save_state(replica);
     }

@@ -9,6 +9,17 @@
 #include "core/cluster/map.h"
 #include "core/leaderless/leaderless.h"
 
+/* How a replica began, if it was added to its shard. Zeroed for a shard's first replicas. */
+struct life_start {
+    /* Writes of this node up to here are those of an earlier replica on it. A lost shard may have
+     * restarted without them, so they prove no rollback. */
+    hlc_time earlier_until;
+    /* The lost replicas without whose state the shard may have restarted. A new replica's V covers
+     * its node's earlier writes, so no drain would bring those. The fill therefore drops these
+     * nodes, which hand all their writes over if they return. Empty once the fill has ended. */
+    struct cluster_members passed_over;
+};
+
 struct life_view {
     const struct leaderless *core;
     const struct cluster_shard *shard;

@@ -103,10 +103,6 @@ void move_step_forget_lost(struct move_step *step, const struct life_view *view)
             step->has_goal = false;
         }
     }
-    if (view->awaits_lost && move_step_starts_empty(view) &&
-        !cluster_members_have(&view->shard->replicas, view->core->self)) {
-        step->passed_over |= view->lost & ~view->wiped;
-    }
 }
 
 void move_step_find_goal(struct move_step *step, const struct life_view *view)
@@ -135,14 +131,6 @@ const struct move_report *move_step_report_of(const struct move_step *step, node
 {
     const size_t place = place_of(step, node);
     return place < step->count ? &step->reports[place] : NULL;
-}
-
-bool move_step_has_passed_over(const struct move_step *step,
-                               const struct life_view *view,
-                               node_id node)
-{
-    return (step->passed_over >> holders_place(&view->holders, node) & 1) != 0 &&
-           !cluster_members_have(&view->shard->target, node);
 }
 
 /* A majority of the target must have the goal. So must all new replicas in a fill, and all that are

@@ -35,7 +35,6 @@ struct move_step {
     size_t count;
     struct move_report reports[REPLICAS_MAX]; /* The latest of each node. */
     struct vector goal;
-    uint32_t passed_over; /* For move_step_has_passed_over; bit i is holders.members[i]. */
     bool has_goal;
     /* A resync (replica_life.h) has begun, so that the vector's floor can be raised to free
      * entries. */
@@ -52,20 +51,13 @@ bool move_step_starts_empty(const struct life_view *view);
 void move_step_reported(struct move_step *step,
                         const struct life_view *view,
                         const struct move_report *report);
-/* Drops the reports of lost replicas and a goal that may rest on them, and notes those that a
- * restart passes over. */
+/* Drops the reports of lost replicas, and a goal that may rest on them. */
 void move_step_forget_lost(struct move_step *step, const struct life_view *view);
 /* Sets the goal, if there is none and enough is known. A leaving replica's goal is its own V. */
 void move_step_find_goal(struct move_step *step, const struct life_view *view);
 
 /* NULL if that node has not reported. Borrowed until the step changes. */
 const struct move_report *move_step_report_of(const struct move_step *step, node_id node);
-/* Whether the shard may have restarted without the state of `node`, which was lost and may return.
- * A new replica's V covers the writes that it accepted as an earlier replica, so no drain would
- * bring those. The fill therefore drops the node, which then hands all its writes over. */
-bool move_step_has_passed_over(const struct move_step *step,
-                               const struct life_view *view,
-                               node_id node);
 /* Whether there is a goal, and the target has reached it. */
 bool move_step_is_reached(const struct move_step *step, const struct life_view *view);
 /* Whether every leaving replica has reported that it is done, or is lost. */

@@ -172,6 +172,25 @@ static void continue_resync(struct replica_life *life,
     }
 }
 
+static void note_passed_over(struct replica_life *life,
+                             const struct life_view *view,
+                             struct life_effects *effects)
+{
+    struct cluster_members *nodes = &life->start.passed_over;
+    const size_t old_count = nodes->count;
+    if (cluster_members_have(&view->shard->replicas, view->core->self)) {
+        nodes->count = 0;
+    } else if (view->awaits_lost && move_step_starts_empty(view)) {
+        for (uint32_t left = view->lost & ~view->wiped; left != 0; left &= left - 1) {
+            const node_id id = view->holders.members[__builtin_ctz(left)].node;
+            if (!cluster_members_have(nodes, id) && nodes->count < CLUSTER_REPLICAS_MAX) {
+                nodes->nodes[nodes->count++] = id;
+            }
+        }
+    }
+    effects->saves |= nodes->count != old_count;
+}
+
 /* Restarts a shard whose replicas are all lost. If a leaving or joining replica has a state, it
  * begins with that: after an empty start, this node's heartbeats would cover the writes that it had
  * accepted as an earlier replica, and nobody would send them. */
@@ -181,6 +200,7 @@ static void restart_shard(struct replica_life *life,
 {
     const struct move_report *best = NULL;
     const origin_id self = view->core->self;
+    note_passed_over(life, view, effects); /* It is logged before the new state. */
     for (size_t i = 0; i < view->holders.count && view->awaits_lost; i++) {
         const struct holder *holder = &view->holders.members[i];
         const struct move_report *report = move_report_of(life, holder->node);
@@ -201,7 +221,6 @@ static void restart_shard(struct replica_life *life,
     } else {
         effects->logs_floor = advance_phase(life, ON_ACTIVATE);
         effects->is_data_lost = effects->logs_floor;
-        life->rollback.has_started_empty |= effects->is_data_lost;
     }
 }
 
@@ -278,8 +297,8 @@ static void take_report(struct replica_life *life,
         return; /* The peer or this replica has no vector to compare. */
     }
     note_seal(life, from, report);
-    if (!(life->move != NULL && move_step_has_passed_over(life->move, view, from)) &&
-        rollback_is_proven(&life->rollback, view, replica_life_has_state(life), from, report)) {
+    if (rollback_is_proven(&life->rollback, view, replica_life_has_state(life),
+                           life->start.earlier_until, report)) {
         effects->is_rolled_back = true;
         return;
     }
@@ -383,6 +402,7 @@ static void handle_tick(struct replica_life *life,
         move_step_find_goal(life->move, view);
         effects->saves = replica_life_may_leave(life, view) && advance_phase(life, ON_LEAVE);
     }
+    note_passed_over(life, view, effects);
 }
 
 /* ---- the interface ---- */

@@ -51,6 +51,7 @@ struct replica_life {
     node_id resynced[REPLICAS_MAX]; /* The peers whose state the last resync has fetched. */
     struct departed departed;
     struct rollback rollback;
+    struct life_start start; /* The caller sets `earlier_until`, and restores all of it. */
     /* Borrowed, because it is large and rarely needed. Before LIFE_REPORTED and LIFE_TICK, the
      * caller supplies a new one if move_step_version has changed, or NULL if that is 0. */
     struct move_step *move;
@@ -86,7 +87,7 @@ struct life_event {
 struct life_effects {
     bool is_rolled_back; /* Stop the node (rollback.h). */
     bool stops_transfer;
-    bool saves;           /* Log the phase, `needs_resync` and `filled`. */
+    bool saves;           /* Log the phase, `needs_resync`, `filled` and `start`. */
     bool is_data_lost;    /* Warn that the shard restarts empty. */
     bool is_move_blocked; /* Warn that the move waits for a lost replica. */
     bool proposes;        /* Send PLACED to the cluster map: the move's step is complete. */

@@ -17,22 +17,17 @@ struct rollback rollback_baseline(const struct leaderless *core)
 bool rollback_is_proven(const struct rollback *baseline,
                         const struct life_view *view,
                         bool has_state,
-                        node_id from,
+                        hlc_time earlier_until,
                         const struct leaderless_message *report)
 {
-    /* After a shard has restarted empty, a leaving replica may still know writes of an earlier
-     * replica on this node, and pass them on. They say nothing about the directory. */
-    if (baseline->has_started_empty ||
-        (!baseline->is_recovered && cluster_members_have(&view->shard->abandoned, from))) {
-        return false;
-    }
     const struct leaderless_origin *own = leaderless_own(view->core);
     const hlc_time covered = vector_time(&report->applied, view->core->self);
     /* The floor covers every origin, so only a time above it has come from this node. */
     const hlc_time heard = covered > report->applied.floor ? covered : 0;
-    if (heard > own->accepted || (has_state && report->written > own->logged)) {
+    const hlc_time written = report->written > earlier_until ? report->written : 0;
+    if (heard > own->accepted || (has_state && written > own->logged)) {
         return true;
     }
     return baseline->is_recovered && (is_forgotten(view, heard, baseline->accepted) ||
-                                      is_forgotten(view, report->written, baseline->logged));
+                                      is_forgotten(view, written, baseline->logged));
 }

@@ -15,18 +15,18 @@
 /* The replica's own leaderless_origin at startup. Zeroed: the log had no complete replica. */
 struct rollback {
     bool is_recovered;
-    bool has_started_empty; /* This process has restarted the lost shard without a state. */
     hlc_time accepted;
     hlc_time logged;
 };
 
 /* Call when a replica with a complete state has just been loaded at startup. */
 struct rollback rollback_baseline(const struct leaderless *core);
-/* Whether the report names writes or heartbeats of this node that its log has lost. */
+/* Whether the report names writes or heartbeats of this node that its log has lost.
+ * `earlier_until` is that of struct life_start. */
 bool rollback_is_proven(const struct rollback *baseline,
                         const struct life_view *view,
                         bool has_state,
-                        node_id from,
+                        hlc_time earlier_until,
                         const struct leaderless_message *report);
 
 #endif

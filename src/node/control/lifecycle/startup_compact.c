@@ -200,8 +200,9 @@ void startup_compact_finish(struct startup *startup)
         }
         if (stream->shadow != NULL) {
             stream->leaderless = leaderless_state_of(stream->shadow);
-            /* That call leaves the flag out, because the cluster version is not known yet. */
+            /* That call leaves these out, because the cluster version is not known yet. */
             stream->leaderless.knows_newest = stream->shadow->knows_newest;
+            stream->leaderless.start = stream->shadow->life.start;
             leaderless_replica_free(stream->shadow);
             stream->shadow = NULL;
         }

@@ -108,17 +108,18 @@ static void placed_answered(struct map_change *change)
 }
 
 /* Returns the leaving replicas that have not passed their writes on. */
-static struct cluster_members find_lost_origins(const struct move_step *step,
+static struct cluster_members find_lost_origins(const struct replica_life *life,
                                                 const struct life_view *view)
 {
     const struct cluster_shard *shard = view->shard;
     struct cluster_members lost = {0};
     for (size_t i = 0; i < view->holders.count && lost.count < CLUSTER_REPLICAS_MAX; i++) {
         const node_id id = view->holders.members[i].node;
-        const struct move_report *report = move_step_report_of(step, id);
+        const struct move_report *report = move_step_report_of(life->move, id);
         const bool drains = move_step_is_drain(shard) && !view->holders.members[i].is_now;
         if (drains ? report == NULL || !report->is_done
-                   : move_step_has_passed_over(step, view, id)) {
+                   : cluster_members_have(&life->start.passed_over, id) &&
+                         !cluster_members_have(&shard->target, id)) {
             log_event(LOG_WARN, "lost_origin",
                       "shard=%u node=%u reason=\"writes that only it had are missing until it "
                       "returns\"",
@@ -140,7 +141,7 @@ static void propose_placed(struct leaderless_replica *replica, const struct life
         .group = shard->group,
         .epoch = shard->epoch,
         .members = shard->target,
-        .marked = find_lost_origins(&moving->step, view),
+        .marked = find_lost_origins(&replica->life, view),
     };
     command.has_marked = command.marked.count > 0 && view->awaits_lost;
     if (move_step_is_drain(shard)) {

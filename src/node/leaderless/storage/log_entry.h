@@ -3,7 +3,7 @@
 #ifndef Q_NODE_LEADERLESS_STORAGE_LOG_ENTRY_H
 #define Q_NODE_LEADERLESS_STORAGE_LOG_ENTRY_H
 
-#include "core/leaderless/vector.h"
+#include "core/leaderless/lifecycle/life_view.h"
 #include "core/raft/log.h"
 #include "node/context/payload.h"
 #include "node/leaderless/repair/scan_position.h"
@@ -68,8 +68,9 @@ struct leaderless_state {
     uint64_t filled;
     /* Position of an unfinished state transfer. */
     struct scan_position resume;
+    struct life_start start;
 };
-#define LEADERLESS_STATE_SIZE_MAX (52 + 24 * VECTOR_MAX)
+#define LEADERLESS_STATE_SIZE_MAX (61 + 24 * VECTOR_MAX + 4 * CLUSTER_REPLICAS_MAX)
 void leaderless_state_write(struct writer *w, const struct leaderless_state *state);
 /* Returns false if the bytes are not a leaderless state, such as those of a Raft group. */
 bool leaderless_state_read(struct bytes in, struct leaderless_state *out_state);

@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "base/min_max.h"
 #include "base/os/heap.h"
+#include "core/cluster/map_codec.h"
 #include "node/context/context.h"
 #include "node/context/log_memory.h"
 #include "node/leaderless/private.h"
@@ -18,8 +19,9 @@
 #define STATE_HAS_RESUME 8
 /* The flag for leaderless_state.skips_stranded_scan. */
 #define STATE_STRANDED_IN_LOG 16
-/* Flag of a STATE record that ends with leaderless_state.newest. */
+/* Flags of a STATE record that has leaderless_state.newest, and leaderless_state.start. */
 #define STATE_HAS_NEWEST 32
+#define STATE_HAS_START  64
 /* A replica with this many unsynced or unapplied bytes stops requesting pages. */
 #define BACKLOG_SIZE_MAX ((uint64_t)4 << 20)
 
@@ -93,10 +95,11 @@ static void read_vector(struct reader *r, struct vector *out_vector)
 void leaderless_state_write(struct writer *w, const struct leaderless_state *state)
 {
     const bool has_resume = state->resume.place != 0;
+    const bool has_start = state->start.earlier_until != 0 || state->start.passed_over.count > 0;
     write_u8(w, STATE_FORMAT);
     write_u64(w, state->released);
     write_u8(w, (uint8_t)(state->is_new | state->is_retired << 1 | state->needs_resync << 2 |
-                          (has_resume ? STATE_HAS_RESUME : 0) |
+                          (has_resume ? STATE_HAS_RESUME : 0) | (has_start ? STATE_HAS_START : 0) |
                           (state->knows_newest ? STATE_HAS_NEWEST : 0) |
                           (state->skips_stranded_scan ? STATE_STRANDED_IN_LOG : 0)));
     write_u64(w, state->filled);
@@ -108,11 +111,16 @@ void leaderless_state_write(struct writer *w, const struct leaderless_state *sta
     if (state->knows_newest) {
         write_u64(w, state->newest);
     }
+    if (has_start) {
+        write_u64(w, state->start.earlier_until);
+        map_write_members(w, &state->start.passed_over);
+    }
 }
 
 struct leaderless_state leaderless_state_of(const struct leaderless_replica *replica)
 {
     const struct transfer_resume *resume = &replica->resume;
+    const bool has_version_8 = node_has_version(replica->ctx, CLUSTER_VERSION_8);
     return (struct leaderless_state){
         .released = replica_log_releasable(replica),
         .gone = replica->unflushed != NULL ? replica->unflushed->gone : replica->gone,
@@ -122,8 +130,9 @@ struct leaderless_state leaderless_state_of(const struct leaderless_replica *rep
         .filled = replica->life.filled,
         /* A replica that is replayed before the node has its map cannot tell. */
         .skips_stranded_scan = replica->ctx->has_real_map && stranded_are_in_log(replica),
-        .knows_newest = replica->knows_newest && node_has_version(replica->ctx, CLUSTER_VERSION_8),
+        .knows_newest = replica->knows_newest && has_version_8,
         .newest = replica->newest,
+        .start = has_version_8 ? replica->life.start : (struct life_start){0},
         .resume = resume->earlier.place > resume->current.place ? resume->earlier : resume->current,
     };
 }
@@ -162,7 +171,11 @@ bool leaderless_state_read(struct bytes in, struct leaderless_state *out_state)
     }
     out_state->knows_newest = (flags & STATE_HAS_NEWEST) != 0;
     out_state->newest = out_state->knows_newest ? read_u64(&r) : 0;
-    return flags < 2 * STATE_HAS_NEWEST && reader_is_done(&r);
+    if ((flags & STATE_HAS_START) != 0) {
+        out_state->start.earlier_until = read_u64(&r);
+        map_read_members(&r, &out_state->start.passed_over);
+    }
+    return flags < 2 * STATE_HAS_START && reader_is_done(&r);
 }
 
 /* ---- entries ---- */

@@ -88,7 +88,15 @@ TEST(a_shard_restarts_empty_only_if_all_replicas_are_lost_and_that_is_allowed)
     EXPECT(!step(idle).logs_floor);
 }
 
-TEST(writes_from_before_an_empty_restart_prove_no_rollback)
+static bool proves_rollback(hlc_time written)
+{
+    const struct leaderless_message message = {
+        .map_version = 1, .written = written, .applied = {.count = 1, .entries = {{10, 2}}}};
+    return step((struct life_event){.kind = LIFE_REPORTED, .peer = 2, .report = &message})
+        .is_rolled_back;
+}
+
+TEST(only_writes_from_after_an_empty_restart_prove_a_rollback)
 {
     begin(false);
     shard.replicas = (struct cluster_members){1, {2}};
@@ -96,7 +104,10 @@ TEST(writes_from_before_an_empty_restart_prove_no_rollback)
     view.gives_up_lost = true;
     REQUIRE(step((struct life_event){.kind = LIFE_CAN_FETCH, .peer = NODE_NONE}).is_data_lost);
     step((struct life_event){.kind = LIFE_VECTOR_ADOPTED});
-    EXPECT(!report(1, 11, 10).is_rolled_back);
+    life.start.earlier_until = 20;
+    EXPECT(!proves_rollback(20) && proves_rollback(21));
+    life.rollback = rollback_baseline(&core);
+    EXPECT(!proves_rollback(20) && proves_rollback(21));
 }
 
 /* Node 3 is the lost replica, and node 2 is leaving. */
@@ -130,6 +141,18 @@ TEST(a_lost_shard_restarts_from_a_leaving_replica_if_that_has_a_state)
         restart_after_report((struct vector){.count = 1, .entries = {{10, 1}}});
     EXPECT(effects.fetch_from == 2 && !effects.is_data_lost);
     EXPECT(restart_after_report((struct vector){0}).is_data_lost);
+}
+
+TEST(the_replicas_that_a_restart_passes_over_are_remembered_until_the_fill_ends)
+{
+    const struct life_event tick = {.kind = LIFE_TICK};
+    const struct cluster_members *nodes = &life.start.passed_over;
+    (void)restart_after_report((struct vector){0});
+    view.lost = 0;
+    *life.move = (struct move_step){.version = ++shard.changed};
+    EXPECT(!step(tick).saves && nodes->count == 1 && nodes->nodes[0] == 3);
+    shard.replicas = shard.target;
+    EXPECT(step(tick).saves && nodes->count == 0);
 }
 
 TEST(a_lost_shard_restarts_although_new_replicas_without_a_state_send_no_report)

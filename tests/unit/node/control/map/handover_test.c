@@ -449,11 +449,16 @@ static void give_up_lost(const struct world_place *place, struct node_options *o
     options->gives_up_lost = true;
 }
 
-/* Node 2, `other`, writes "k" as the only replica. The shard then moves to node 5, `leaver`, which
- * is cut off. */
-static void strand_only_replica(void)
+static void await_nobody(const struct world_place *place, struct node_options *options)
 {
-    loose_open_tweaked(5, 1, give_up_lost);
+    give_up_lost(place, options);
+    options->removed_wait_ms = 0;
+}
+
+/* Node 2, `other`, writes "k" as the only replica. */
+static void begin_on_other(void (*options)(const struct world_place *, struct node_options *))
+{
+    loose_open_tweaked(5, 1, options);
     world.dials = true;
     other = 2;
     leaver = 5;
@@ -461,6 +466,12 @@ static void strand_only_replica(void)
     move_to(other);
     loose_settle();
     loose_set(other, LEVEL_ALL, "k", "earlier");
+}
+
+/* The shard then moves to node 5, `leaver`, which is cut off. */
+static void strand_only_replica(void)
+{
+    begin_on_other(give_up_lost);
     move_to(leaver);
     loose_settle();
     root_run_for(&world, 200);
@@ -486,11 +497,10 @@ static void restart_on_other(void)
     REQUIRE(has_state(other, group));
 }
 
-/* The lost replica returns before the fill ends, or just after that. Returns whether "k" is back.
- */
-static bool survives_return(bool is_in_fill)
+/* The lost replica returns before the fill ends, or just after that. At first it reaches only the
+ * new replica, whose node may have restarted. */
+static void meet_lost_replica(bool is_in_fill, bool restarts)
 {
-    strand_only_replica();
     restart_on_other();
     for (int i = 0; i < PATIENCE_MS && !is_in_fill && shard_now()->replicas.nodes[0] != other;
          i++) {
@@ -498,9 +508,21 @@ static bool survives_return(bool is_in_fill)
     }
     loose_cut_off(other, true);
     world_cut(&world, other, leaver, false);
-    root_run_for(&world, 700);
+    if (restarts) {
+        world_crash(&world, other, 0);
+        root_start(&world, other);
+    }
+    root_run_for(&world, restarts ? 100 : 700);
+    REQUIRE(is_in_fill == (shard_now()->replicas.nodes[0] == leaver));
     loose_cut_off(other, false);
     loose_cut_off(leaver, false);
+}
+
+/* Returns whether "k" is back. */
+static bool survives_return(bool is_in_fill, bool restarts)
+{
+    strand_only_replica();
+    meet_lost_replica(is_in_fill, restarts);
     for (int i = 0; i < PATIENCE_MS && loose_node(leaver)->ctx->failure == Q_OK; i++) {
         root_step(&world);
     }
@@ -513,12 +535,52 @@ static bool survives_return(bool is_in_fill)
 
 TEST(a_lost_replica_that_returns_in_the_fill_of_a_former_one_hands_over_its_writes)
 {
-    EXPECT(survives_return(true));
+    EXPECT(survives_return(true, false));
 }
 
 TEST(a_lost_replica_that_returns_after_the_fill_of_a_former_one_hands_over_its_writes)
 {
-    EXPECT(survives_return(false));
+    EXPECT(survives_return(false, false));
+}
+
+TEST(a_lost_replica_that_returns_while_the_former_one_restarts_hands_over_its_writes)
+{
+    EXPECT(survives_return(true, true));
+}
+
+/* Like strand_only_replica, but the leaver gets a write in the stream of `other`. It misses the end
+ * of the move, and so keeps that origin. */
+static void strand_with_streamed_write(void)
+{
+    begin_on_other(await_nobody);
+    const node_id both[] = {other, leaver};
+    const struct cluster_command add = root_target(&world, loose_shard(), both, 2);
+    REQUIRE(root_change(&world, other, &add) == Q_OK);
+    loose_settle();
+    loose_set(other, LEVEL_ALL, "k", "streamed");
+    loose_cut_off(leaver, true);
+    move_to(leaver);
+    for (int i = 0; i < 2; i++) {
+        const struct cluster_command placed = {.kind = CLUSTER_COMMAND_PLACED,
+                                               .made_for = shard_now()->changed,
+                                               .group = shard_now()->group,
+                                               .epoch = shard_now()->epoch,
+                                               .members = shard_now()->target};
+        REQUIRE(root_change(&world, other, &placed) == Q_OK);
+    }
+    root_run_for(&world, 3000);
+}
+
+TEST(earlier_writes_on_a_lost_replica_prove_no_rollback_of_the_node_that_started_empty)
+{
+    for (int restarts = 0; restarts <= 1; restarts++) {
+        strand_with_streamed_write();
+        world.places[other].may_fail = true;
+        meet_lost_replica(true, restarts);
+        root_run_for(&world, 3000);
+        EXPECT(loose_node(other)->ctx->failure == Q_OK);
+        loose_close();
+    }
 }
 
 /* Node 3 begins a replica that it cannot fill, and node 4 misses its time in the target. */
