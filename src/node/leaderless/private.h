@@ -101,6 +101,13 @@ struct leaderless_shards {
     struct conflicts *conflicts; /* Owned; NULL = no conflict so far. */
 };
 
+/* Returns where this process's request numbers begin, below 2^bits. A peer may still answer a
+ * request from before a restart, and that must not pass for the answer to a new one. */
+static inline uint64_t leaderless_request_base(const struct leaderless_shards *shards, int bits)
+{
+    return shards->ctx->identity.incarnation * UINT64_C(0x9e3779b97f4a7c15) >> (64 - bits);
+}
+
 /* A retried write may reach several replicas as copies with one timestamp (rounds/write_copy.h).
  * Returns how long after that timestamp a copy may still be logged; 0 = copies are not used. Only
  * clusters of the leaderless dialect profiles use them. Those are recognised by `rebuilds_map`,

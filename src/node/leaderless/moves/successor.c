@@ -221,7 +221,7 @@ static void ask_source(struct leaderless_replica *replica, struct source *source
         source->from = shards->ctx->self; /* Even after a timeout: local pages need no network. */
     }
     if (gives_up || !source->is_asked) {
-        source->number = ++shards->fetches;
+        source->number = (uint32_t)leaderless_request_base(shards, 31) + ++shards->fetches;
         source->since_ms = shards->ctx->now_ms;
         source->is_asked = true;
     }

@@ -206,7 +206,7 @@ static void request_slice(struct scrub *step, uint64_t place, uint64_t end)
 static void send_questions(struct scrub *step)
 {
     struct leaderless_shards *shards = step->replica->shards;
-    step->number = ++shards->scrubs.number;
+    step->number = (uint32_t)leaderless_request_base(shards, 31) + ++shards->scrubs.number;
     step->asked_at_ms = shards->ctx->now_ms;
     for (size_t i = 1; i < step->count; i++) {
         step->opinions[i].has_spoken = false;

@@ -4,7 +4,6 @@
 #include "node/leaderless/repair/stranded.h"
 
 #include "base/err.h"
-#include "base/hash.h"
 #include "base/mark.h"
 #include "db/machine/versions.h"
 #include "node/context/context.h"
@@ -110,11 +109,8 @@ static int fill_batch(struct delivery *delivery)
     peer->batch_offset = peer->offset;
     const int err =
         reader_left(&items) > 0 ? fill_from_list(delivery, &items) : fill_from_scan(delivery);
-    /* Numbers differ per process, so that a late answer from before a restart cannot confirm
-     * another key. */
-    const uint64_t incarnation = shards->ctx->identity.incarnation;
-    const uint64_t base = hash_bytes(bytes_of(&incarnation, sizeof incarnation)) >> 2;
-    peer->first_request = STRANDED_REQUEST_FLAG | (base + shards->stranded.request_count);
+    peer->first_request = STRANDED_REQUEST_FLAG |
+                          (leaderless_request_base(shards, 62) + shards->stranded.request_count);
     shards->stranded.request_count += peer->pending_count;
     return err;
 }

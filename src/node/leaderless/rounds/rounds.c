@@ -278,7 +278,7 @@ static uint64_t epoch_of(const struct round *round)
 static void take_number(struct round *round)
 {
     struct rounds *rounds = round->shards->rounds;
-    round->number = ++rounds->last_number;
+    round->number = leaderless_request_base(round->shards, 62) + ++rounds->last_number;
     round->next_sharer = 0;
     round->epoch = epoch_of(round);
     hash_link_add(&rounds->by_number, &round->id_link, round->number);

@@ -1,5 +1,6 @@
 /* A read whose replicas agree sends only digests. Any other read is a full one. */
 #include "base/err.h"
+#include "base/os/heap.h"
 #include "core/leaderless/rounds/read_round.h"
 #include "db/machine/versions.h"
 #include "harness/loose_world.h"
@@ -164,6 +165,54 @@ TEST(a_repeated_verdict_does_not_stand_for_a_lost_one)
     fate_of_verdicts[3] = WORLD_DROP;
     EXPECT(loose_holds(1, LEVEL_ALL, "k", "newer"));
     loose_close();
+}
+
+static struct world_message *copies[64];
+static size_t copy_count;
+
+/* Keeps the frames that answer reads. */
+static enum world_verdict copy_answers(struct world *of, const struct world_message *frame)
+{
+    memset(sent, 0, sizeof sent);
+    const enum world_verdict fate = judge(of, frame);
+    if (sent[LEADERLESS_MSG_VERDICTS] + sent[LEADERLESS_MSG_ANSWER] > 0) {
+        REQUIRE(copy_count < sizeof copies / sizeof copies[0]);
+        copies[copy_count] = heap_alloc_raw(sizeof *frame + frame->size);
+        memcpy(copies[copy_count++], frame, sizeof *frame + frame->size);
+    }
+    return fate;
+}
+
+static void restart_reader(void)
+{
+    world_crash(&world, 1, 0);
+    root_start(&world, 1);
+    root_run_for(&world, 4000);
+}
+
+/* Before cluster version 8 they are ANSWERs, and from then on VERDICTS. */
+TEST(answers_to_a_read_from_before_a_restart_do_not_count_for_another)
+{
+    for (uint16_t version = CLUSTER_VERSION_MIN; version <= CLUSTER_VERSION_MAX; version++) {
+        open_cluster(version);
+        restart_reader();
+        world.judge = copy_answers;
+        REQUIRE(loose_holds(1, LEVEL_ALL, "absent", NULL) && copy_count >= 2);
+        world.judge = NULL;
+        restart_reader();
+        give_only(2, "k", "newer");
+        give_only(3, "k", "newer");
+        struct answer read = {0};
+        begin_get(&read, LEVEL_ALL, "k", 3000);
+        for (; copy_count > 0; copy_count--) {
+            world_post(&world, copies[copy_count - 1], world.now_ms);
+            heap_free(copies[copy_count - 1]);
+        }
+        answer_wait(&world, &read);
+        EXPECT(bytes_equal(read.item.bytes, bytes_of_text("newer")));
+        answer_deinit(&read);
+        loose_close();
+    }
 }
 
 TEST(a_read_whose_verdicts_are_lost_asks_all_replicas_or_ends_at_its_deadline)
