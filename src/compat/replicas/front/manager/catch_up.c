@@ -56,29 +56,26 @@ static const json_t *vector_of(const json_t *status, int64_t shard)
     return json_object_get(json_object_get(json_object_get(status, "leaderless"), "vectors"), name);
 }
 
-/* Parses a timestamp string; returns 0 if it is absent. */
-static int64_t time_of(const json_t *text)
+/* Parses a timestamp or an origin; returns 0 if it is absent. */
+static uint64_t number_of(const char *text)
 {
-    int64_t time = 0;
-    return json_is_string(text) && bytes_to_int64(bytes_of_text(json_string_value(text)), &time)
-               ? time
-               : 0;
+    int64_t number = 0;
+    return text != NULL && bytes_to_int64(bytes_of_text(text), &number) ? (uint64_t)number : 0;
 }
 
-static bool covers_vector(const json_t *vector, const json_t *goal)
+/* Parses the times "applied" or "last_write" of a vector, without its floor. */
+static struct vector times_of(const json_t *vector, const char *name)
 {
-    const int64_t floor = time_of(json_object_get(vector, "floor"));
+    struct vector result = {0};
     const char *origin = NULL;
-    json_t *written = NULL;
-    json_t *last_writes = json_object_get(goal, "last_write");
-    json_object_foreach(last_writes, origin, written)
+    json_t *time = NULL;
+    json_t *times = json_object_get(vector, name);
+    json_object_foreach(times, origin, time)
     {
-        const json_t *applied = json_object_get(json_object_get(vector, "applied"), origin);
-        if (time_of(written) > floor && time_of(written) > time_of(applied)) {
-            return false;
-        }
+        const struct dot dot = {number_of(json_string_value(time)), (origin_id)number_of(origin)};
+        (void)vector_add(&result, dot); /* The node's own vector has the same capacity. */
     }
-    return true;
+    return result;
 }
 
 static bool is_holder(const json_t *status, const json_t *shard)
@@ -94,13 +91,16 @@ static bool has_map_of(const json_t *status, const json_t *goal)
 
 /* Returns the nodes of `goal` whose map and writes to the shard the node with `status` has. A node
  * without a vector has handed its writes to the replicas of its map. */
-static uint32_t find_covered(const json_t *status, int64_t shard, const struct statuses *goal)
+static uint32_t find_covered(const json_t *status,
+                             const struct vector *applied,
+                             int64_t shard,
+                             const struct statuses *goal)
 {
     uint32_t covered = 0;
     for (size_t i = 0; i < NODES_MAX; i++) {
         const json_t *other = goal->of[i];
-        if (other != NULL && has_map_of(status, other) &&
-            covers_vector(vector_of(status, shard), vector_of(other, shard))) {
+        const struct vector written = times_of(vector_of(other, shard), "last_write");
+        if (other != NULL && has_map_of(status, other) && vector_dominates(applied, &written)) {
             covered |= 1U << i;
         }
     }
@@ -149,12 +149,17 @@ static bool compare(struct replicas *replicas,
                 continue;
             }
             blank.shard = replicas_json_number(json_array_get(shards, k), "id");
-            const uint32_t covered = find_covered(status, blank.shard, goal) | 1U << i;
+            const json_t *vector = vector_of(status, blank.shard);
+            struct vector applied = times_of(vector, "applied");
+            vector_raise_floor(&applied,
+                               number_of(json_string_value(json_object_get(vector, "floor"))));
+            const uint32_t covered = find_covered(status, &applied, blank.shard, goal) | 1U << i;
             have_reached = have_reached && (others & ~covered) == 0;
-            if (vector_of(status, blank.shard) != NULL) {
+            if (vector != NULL) {
                 struct replicas_coverage *coverage = find_coverage(&coverages, &count, &blank);
                 coverage->holders |= 1U << i;
                 coverage->covered[i] = covered;
+                coverage->applied[i] = applied;
             }
         }
     }

@@ -48,6 +48,7 @@ struct write_state {
     size_t prepared_at;
     struct holding holding;
     uint32_t confirmed; /* Bit set of the nodes that are known to have the write. */
+    struct dot dot;     /* Of the last attempt; zero = unknown. */
 };
 
 /* ---- commands ---- */
@@ -63,7 +64,7 @@ static enum found read_at(struct replicas *replicas,
     return lookup.found;
 }
 
-/* Reads the key at the live replicas that are not in the bit set `agreeing`, and shrinks its
+/* Reads the key at the live replicas that are not in `known->confirmed`, and shrinks its
  * up-to-date nodes to those that have this result. Returns false if a client must not be told the
  * result. */
 static bool confirm(struct replicas *replicas,
@@ -71,8 +72,9 @@ static bool confirm(struct replicas *replicas,
                     struct bytes key,
                     enum found found,
                     struct bytes value,
-                    uint32_t agreeing)
+                    const struct write_state *known)
 {
+    uint32_t agreeing = known->confirmed;
     const uint64_t until_ms = replicas_now_ms(replicas) + AGREE_MS;
     struct buf stored = {0};
     for (;;) {
@@ -94,7 +96,7 @@ static bool confirm(struct replicas *replicas,
         replicas_sleep(replicas, AGREE_PAUSE_MS);
     }
     buf_deinit(&stored);
-    return up_to_date_shrink(replicas, holding->bucket, agreeing);
+    return up_to_date_shrink(replicas, holding->bucket, agreeing, known->dot);
 }
 
 /* What a read finds after the write. */
@@ -120,6 +122,26 @@ static bool has_reached_all(const struct replicas_connection *connection)
 {
     return connection->item_count == 6 &&
            bytes_equal(connection->items[4].bytes, bytes_of_text(LEVELS[REACH_ALL]));
+}
+
+/* Returns the dot under which the node has logged the write that it has just acknowledged, or zero.
+ * The reply's version is only the stamp, but the write is the newest in the reply's token. */
+static struct dot dot_of(const struct replicas *replicas,
+                         size_t place,
+                         const struct replicas_connection *connection)
+{
+    struct token token = {0};
+    if (connection->item_count == 6) {
+        /* After an error the token stays empty. */
+        (void)causal_take(replicas->cluster_id, connection->items[3].bytes, &token);
+    }
+    const struct dot dot = {token_newest(&token), replicas->nodes[place].member};
+    for (size_t i = 0; i < token.exact_count; i++) {
+        if (dot_compare(token.exact[i].dot, dot) == 0) {
+            return dot;
+        }
+    }
+    return (struct dot){0};
 }
 
 /* Asks the node for a stamp, and keeps that unless the write may be logged with an earlier one. */
@@ -173,6 +195,8 @@ static enum found send_write(struct replicas *replicas,
     }
     bool is_usable = replicas_exchange(replicas, connection, buf_bytes(&commands));
     const enum found found = is_usable ? replicas_classify_reply(connection) : FOUND_NOBODY;
+    const bool is_only_copy = found == FOUND_DONE && !state->is_in_doubt;
+    state->dot = is_only_copy ? dot_of(replicas, place, connection) : (struct dot){0};
     state->is_in_doubt |= !is_usable || replicas_is_error(connection, "OUTCOMEUNKNOWN");
     if (is_usable && checks) {
         const bool is_everywhere = has_reached_all(connection);
@@ -228,8 +252,8 @@ static enum found write_to(struct replicas *replicas,
             state->is_prepared = false;
         }
     }
-    if (found == FOUND_DONE && !confirm(replicas, holding, command->key, result_of(command),
-                                        command->value, state->confirmed)) {
+    if (found == FOUND_DONE &&
+        !confirm(replicas, holding, command->key, result_of(command), command->value, state)) {
         state->is_in_doubt = true;
         found = FOUND_NOBODY;
     }
@@ -254,9 +278,10 @@ static enum found read_from(struct replicas *replicas,
             found = read_at(replicas, answer->node, key, &answer->value);
         }
     }
-    const bool is_final =
-        found == FOUND_NOBODY || up_to_date_is_settled(replicas, holding->bucket) ||
-        confirm(replicas, holding, key, found, buf_bytes(&answer->value), 1U << answer->node);
+    const bool is_final = found == FOUND_NOBODY ||
+                          up_to_date_is_settled(replicas, holding->bucket) ||
+                          confirm(replicas, holding, key, found, buf_bytes(&answer->value),
+                                  &(struct write_state){.confirmed = 1U << answer->node});
     return is_final ? found : FOUND_NOBODY;
 }
 

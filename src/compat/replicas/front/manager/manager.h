@@ -88,6 +88,7 @@ struct replicas {
     void *wake_context;
     struct replicas_up_to_date up_to_date;
     _Atomic uint64_t repair_at_ms;
+    _Atomic uint64_t cluster_id; /* Of the last /status page; the key of the nodes' tokens. */
     /* The rest is under the state lock. */
     struct replicas_node nodes[NODES_MAX];
     int64_t map_version; /* The newest map version seen. */

@@ -2,6 +2,7 @@
  * in the manager. A placeholder is a process without data that runs at a failed node's address,
  * only to answer the other nodes' probes. */
 #include "base/os/log.h"
+#include "base/text/hex.h"
 #include "compat/replicas/front/manager/manager.h"
 
 /* Delay before a placeholder starts, so that a deletion of the node's directory can finish. */
@@ -259,6 +260,12 @@ json_t *replicas_status(struct replicas *replicas, size_t place)
         return NULL;
     }
     replicas->nodes[place].is_silent = false;
+    const json_t *first = json_array_get(json_object_get(status, "nodes"), 0);
+    const char *id = json_string_value(json_object_get(first, "id")); /* CLUSTER_ID-NUMBER */
+    uint64_t cluster_id = 0;
+    if (id != NULL && hex_read_u64(bytes_of(id, strcspn(id, "-")), &cluster_id)) {
+        replicas->cluster_id = cluster_id;
+    }
     return status;
 }
 

@@ -1,6 +1,7 @@
 #include "compat/replicas/front/manager/up_to_date.h"
 
 #include "base/hash.h"
+#include "base/min_max.h"
 #include "base/os/heap_array.h"
 #include "compat/replicas/front/manager/manager.h"
 
@@ -17,6 +18,10 @@ struct bucket {
     /* When the node last missed a write, or joined `members`. A /status page from before that time
      * proves nothing. */
     uint64_t changed_at[NODES_MAX];
+    /* All changes after `written_since` were writes of one origin, up to `last_write`. So a node
+     * that covers it has missed none of them. Zero = the last one was not. */
+    struct dot last_write;
+    uint64_t written_since;
 };
 
 struct replicas_shard {
@@ -43,13 +48,20 @@ static struct bucket *find_bucket(struct replicas *replicas, struct replicas_buc
     return &find_shard(&replicas->up_to_date, name.shard)->buckets[name.index];
 }
 
+/* `write` is zero, unless the change is a write whose dot is known. */
 static void set_members(struct replicas_up_to_date *sets,
                         struct bucket *bucket,
                         uint32_t members,
-                        uint32_t changed)
+                        uint32_t changed,
+                        struct dot write)
 {
+    const bool continues = write.origin == bucket->last_write.origin;
+    bucket->last_write =
+        continues && write.hlc < bucket->last_write.hlc ? bucket->last_write : write;
     sets->clock++;
     for (size_t i = 0; i < NODES_MAX; i++) {
+        bucket->written_since =
+            max_u64(bucket->written_since, continues ? 0 : bucket->changed_at[i]);
         bucket->changed_at[i] = (changed >> i & 1) != 0 ? sets->clock : bucket->changed_at[i];
     }
     sets->is_unsaved |= members != bucket->members;
@@ -86,7 +98,10 @@ static void admit(struct replicas_up_to_date *sets,
 {
     uint32_t unchanged = 0;
     for (size_t i = 0; i < NODES_MAX; i++) {
-        unchanged |= bucket->changed_at[i] <= coverage->since ? 1U << i : 0;
+        const bool has_writes = bucket->last_write.hlc != 0 &&
+                                bucket->written_since <= coverage->since &&
+                                vector_covers(&coverage->applied[i], bucket->last_write);
+        unchanged |= bucket->changed_at[i] <= coverage->since || has_writes ? 1U << i : 0;
     }
     const uint32_t members = bucket->members & coverage->with_data;
     uint32_t complete = 0; /* The replicas that cover every node. */
@@ -98,7 +113,7 @@ static void admit(struct replicas_up_to_date *sets,
     complete &= coverage->holders;
     admitted = (members != 0 ? admitted : complete) & unchanged & ~members;
     if (admitted != 0) {
-        set_members(sets, bucket, members | admitted, admitted);
+        set_members(sets, bucket, members | admitted, admitted, (struct dot){0});
     }
     if (complete != 0 && (bucket->members & coverage->holders & ~complete) == 0 &&
         bucket->doubted_at <= coverage->since) {
@@ -197,13 +212,16 @@ void up_to_date_end_write(struct replicas *replicas, struct replicas_bucket name
     replicas_unlock(replicas, REPLICAS_LOCK_UP_TO_DATE);
 }
 
-bool up_to_date_shrink(struct replicas *replicas, struct replicas_bucket name, uint32_t places)
+bool up_to_date_shrink(struct replicas *replicas,
+                       struct replicas_bucket name,
+                       uint32_t places,
+                       struct dot write)
 {
     replicas_lock(replicas, REPLICAS_LOCK_UP_TO_DATE);
     struct bucket *bucket = find_bucket(replicas, name);
     const uint32_t members = bucket->members & places;
     if (members != 0) {
-        set_members(&replicas->up_to_date, bucket, members, ~places);
+        set_members(&replicas->up_to_date, bucket, members, ~places, write);
     }
     const bool is_done = members != 0 && save(replicas);
     replicas_unlock(replicas, REPLICAS_LOCK_UP_TO_DATE);
@@ -217,7 +235,7 @@ bool up_to_date_remove(struct replicas *replicas, size_t place)
     replicas_lock(replicas, REPLICAS_LOCK_UP_TO_DATE);
     for (size_t i = 0; i < sets->shard_count * BUCKETS; i++) {
         struct bucket *bucket = &sets->shards[i / BUCKETS].buckets[i % BUCKETS];
-        set_members(sets, bucket, bucket->members & ~bit, bit);
+        set_members(sets, bucket, bucket->members & ~bit, bit, (struct dot){0});
     }
     const bool is_done = save(replicas) || !replicas->is_founded;
     replicas_unlock(replicas, REPLICAS_LOCK_UP_TO_DATE);

@@ -6,8 +6,8 @@
  * Each shard's keys are hashed into buckets, and each bucket has a set of nodes. A write shrinks
  * its set to the nodes that were seen to store it, and the set is on disk before the client gets an
  * answer. A replica joins the set once its version vector covers that of a member, or the last one
- * that a member showed before it stopped, unless the replica has missed a write since. While all
- * nodes run, no set changes, and nothing is stored.
+ * that a member showed before it stopped and the bucket's writes since then. While all nodes run,
+ * no set changes, and nothing is stored.
  *
  * A node that loses its directory leaves all sets. An empty set means that nothing is known, as in
  * a directory of an earlier release. A replica must then cover every node that has data.
@@ -21,6 +21,7 @@
 
 #include "base/bytes.h"
 #include "base/limits.h"
+#include "node/context/causal.h"
 
 #include <jansson.h>
 
@@ -53,6 +54,7 @@ struct replicas_coverage {
     uint32_t with_data;          /* The nodes that have a data directory. */
     uint32_t holders;            /* The nodes that serve with a complete replica. */
     uint32_t covered[NODES_MAX]; /* For each holder, the nodes whose writes it has. */
+    struct vector applied[NODES_MAX]; /* For each holder, its version vector. */
 };
 
 /* Takes the stored sets, before other threads run. Invalid text leaves them empty. */
@@ -76,8 +78,12 @@ bool up_to_date_is_unchanged(struct replicas *replicas,
 void up_to_date_begin_write(struct replicas *replicas, struct replicas_bucket name);
 void up_to_date_end_write(struct replicas *replicas, struct replicas_bucket name, bool is_in_doubt);
 /* Records that only `places` have the value that a client is about to learn of. Returns false if
- * none of them is a member, or the set cannot be stored: the client must not learn of it then. */
-bool up_to_date_shrink(struct replicas *replicas, struct replicas_bucket name, uint32_t places);
+ * none of them is a member, or the set cannot be stored: the client must not learn of it then.
+ * `write` is the dot of that value, or zero if it is unknown. */
+bool up_to_date_shrink(struct replicas *replicas,
+                       struct replicas_bucket name,
+                       uint32_t places,
+                       struct dot write);
 /* Takes a node without data out of all sets. Returns false if that cannot be stored. */
 bool up_to_date_remove(struct replicas *replicas, size_t place);
 uint64_t up_to_date_now(struct replicas *replicas);

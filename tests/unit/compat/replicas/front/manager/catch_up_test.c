@@ -65,6 +65,12 @@ static uint32_t review(int first, int second)
     return up_to_date_members(&replicas, BUCKET);
 }
 
+/* Only place 0 stores a write. */
+static void write_alone(hlc_time time, origin_id origin)
+{
+    REQUIRE(up_to_date_shrink(&replicas, BUCKET, 1, (struct dot){time, origin}));
+}
+
 /* Place 0 is the only replica, and has a write of the time 10. */
 static void begin(void)
 {
@@ -78,7 +84,8 @@ static void begin(void)
                                  .count = 2,
                                  .is_founded = true,
                                  .nodes = {{.is_running = true}, {.is_running = true}}};
-    REQUIRE(review(5, FILLING) == 1 && up_to_date_shrink(&replicas, BUCKET, 1));
+    REQUIRE(review(5, FILLING) == 1);
+    write_alone(10, 1);
     REQUIRE(review(10, FILLING) == 1);
 }
 
@@ -90,11 +97,26 @@ TEST(a_replica_joins_once_it_covers_the_last_page_of_a_stopped_member)
     up_to_date_deinit(&replicas);
 }
 
-TEST(a_page_from_before_a_missed_write_admits_nobody)
+TEST(a_replica_joins_once_it_also_covers_the_writes_after_that_page)
 {
     begin();
-    REQUIRE(up_to_date_shrink(&replicas, BUCKET, 1));
-    EXPECT(review(STOPPED, 10) == 1);
+    write_alone(30, 1);
+    write_alone(20, 1);
+    EXPECT(review(STOPPED, 29) == 1);
+    EXPECT(review(STOPPED, 30) == 3);
+    up_to_date_deinit(&replicas);
+}
+
+TEST(a_page_from_before_a_write_of_an_unknown_or_other_origin_admits_nobody)
+{
+    static const struct dot missed[] = {{0, 0}, {15, 2}};
+    for (size_t i = 0; i < 2; i++) {
+        begin();
+        write_alone(missed[i].hlc, missed[i].origin);
+        EXPECT(review(STOPPED, 10) == 1);
+        write_alone(20, 1);
+        EXPECT(review(STOPPED, 20) == 1);
+    }
     up_to_date_deinit(&replicas);
 }
 
