@@ -32,12 +32,12 @@
 #include "node/raft/log/group_commit.h"
 #include "node/raft/replica.h"
 #include "node/router/forward/forward_check.h"
+#include "node/router/forward/forward_fields.h"
 #include "node/router/forward/forward_window.h"
 #include "node/router/forward/large_replies.h"
 #include "node/router/forward/outcome_lookup.h"
 #include "node/router/forward/own_copy.h"
 #include "node/router/forward/read_order.h"
-#include "node/router/forward/reply_times.h"
 #include "node/router/forward/slowed_forwards.h"
 #include "node/router/request/causality.h"
 #include "node/router/request/origin.h"
@@ -57,21 +57,6 @@
 
 /* A larger write that the leader would reject for lack of a term is sent without its body. */
 #define TERM_QUERY_BODY_MAX 256
-
-/* A flag in the stream number: reads are attached to this write. */
-#define STREAM_HAS_READS 0x80U
-/* A flag in the stream number: request_waited_ms follows, as a u16. */
-#define STREAM_HAS_WAITED 0x40U
-
-/* A write that may skip the log has these flags in place of a predecessor. */
-#define SKIP_IS_ALLOWED    (UINT64_C(1) << 63)
-#define SKIP_FOLLOWS_DOUBT (UINT64_C(1) << 62) /* See write_follows_doubt. */
-#define SKIP_CONFIRMS_TERM (UINT64_C(1) << 61) /* The sender's replica follows in that term. */
-
-/* A flag in a read's predecessor: its `unchanged_since` follows the stream number, as a u64. */
-#define READ_HAS_SINCE (UINT64_C(1) << 60)
-/* Another flag there: the time of an offer (own_copy.h) follows that, as a u64. */
-#define READ_HAS_OFFER (UINT64_C(1) << 59)
 
 static enum forward_status done_status(const struct remote_request *remote)
 {
@@ -453,23 +438,19 @@ void forward_reply_receive(struct router *router, node_id from, struct reader *r
 {
     links_peer(router->links, from)->asked_at_ms = 0;
     const uint64_t id = read_u64(r);
-    uint8_t status = read_u8(r);
-    const bool is_unchanged = status == FORWARD_UNCHANGED;
-    status = is_unchanged ? read_u8(r) : status;
-    const bool is_same = status == FORWARD_SAME;
-    struct request_times times = {0};
-    status = reply_times_read(r, is_same ? read_u8(r) : status, &times);
+    struct reply_prefixes prefixes = {0};
+    const uint8_t status = reply_status_read(r, &prefixes);
     const struct bytes reply = read_bytes(r, reader_left(r));
     struct node_request *request = forward_find(router, id);
     if (r->failed || request == NULL || status > FORWARD_HINTED ||
-        (is_same && request_is_write(request))) {
+        (prefixes.is_same && request_is_write(request))) {
         Q_MARK_IF(FORWARD_REPLY_LATE, !r->failed && request == NULL);
         return; /* The reply is malformed, a duplicate, or too late. */
     }
-    request_times_add(&request->times, &times);
-    request->order.unchanged_since = is_unchanged ? request->order.unchanged_since : 0;
+    request_times_add(&request->times, &prefixes.times);
+    request->order.unchanged_since = prefixes.is_unchanged ? request->order.unchanged_since : 0;
     if (is_done(status)) {
-        take_answer(router, request, (enum forward_status)status, is_same, reply);
+        take_answer(router, request, (enum forward_status)status, prefixes.is_same, reply);
         return;
     }
     if (status == FORWARD_HINTED) {
@@ -621,30 +602,6 @@ void forward_note_chainable(struct router *router, const struct node_request *re
     }
 }
 
-/* The ordering fields of a FORWARD_ORDERED. */
-struct forward_order {
-    raft_term term;
-    uint64_t predecessor; /* Id of the forward that it must follow; 0 = none. */
-    uint64_t skip_flags;
-    hlc_time unchanged_since;
-    hlc_time offered;
-    uint16_t waited_ms;
-    uint8_t stream;
-};
-
-static struct forward_order read_order_fields(struct reader *r)
-{
-    struct forward_order order = {.term = read_u64(r)};
-    const uint64_t word = read_u64(r);
-    *((word & SKIP_IS_ALLOWED) != 0 ? &order.skip_flags : &order.predecessor) =
-        word & ~(READ_HAS_SINCE | READ_HAS_OFFER);
-    order.stream = read_u8(r);
-    order.unchanged_since = (word & READ_HAS_SINCE) != 0 ? read_u64(r) : 0;
-    order.offered = (word & READ_HAS_OFFER) != 0 ? read_u64(r) : 0;
-    order.waited_ms = (order.stream & STREAM_HAS_WAITED) != 0 ? read_u16(r) : 0;
-    return order;
-}
-
 static bool is_in_order(const struct router *router,
                         const struct replica *replica,
                         const struct remote_request *remote,
@@ -736,7 +693,7 @@ struct node_request *forward_receive(struct router *router,
     const uint32_t timeout_ms = read_u32(r);
     const group_id group = read_u32(r);
     const struct forward_order order =
-        header->type == PEER_FORWARD_ORDERED ? read_order_fields(r) : (struct forward_order){0};
+        header->type == PEER_FORWARD_ORDERED ? forward_order_read(r) : (struct forward_order){0};
     const struct bytes body = read_bytes(r, reader_left(r));
     struct router_peer *peer = links_peer(router->links, from)->router;
     const bool is_for_map = group == CLUSTER_GROUP_ROOT && header->type == PEER_FORWARD;
