@@ -8,16 +8,33 @@
 #include "node/leaderless/shards.h"
 #include "sim/dialect/hosts.h"
 
-/* Whether the host's map has moved the key's shard to a single other node. */
-static bool has_one_heir(struct testbed *bed, node_id place, uint32_t key)
+/* The key's shard in the host's map; NULL if it has no map. */
+static const struct cluster_shard *shard_at(struct testbed *bed, node_id place, uint32_t key)
 {
-    const struct node *node = testnet_node(&bed->testnet, place);
     struct buf name = {0};
     const struct cluster_shard *shard =
-        hosts_map(bed, place) != NULL ? losses_find_shard(bed, node->ctx, key, &name) : NULL;
+        hosts_map(bed, place) != NULL
+            ? losses_find_shard(bed, testnet_node(&bed->testnet, place)->ctx, key, &name)
+            : NULL;
     buf_deinit(&name);
-    return shard != NULL && shard->replicas.count == 1 &&
-           shard->replicas.nodes[0] != node_self(node->ctx);
+    return shard;
+}
+
+/* Whether the host's map has the key's shard on that host, or is moving it there. */
+static bool is_wanted(struct testbed *bed, node_id place, uint32_t key)
+{
+    const struct cluster_shard *shard = shard_at(bed, place, key);
+    const node_id self = node_self(testnet_node(&bed->testnet, place)->ctx);
+    return shard != NULL && (cluster_members_have(&shard->replicas, self) ||
+                             cluster_members_have(&shard->target, self));
+}
+
+/* Whether the host's map has moved the key's shard away, to only the last node of host `heir`. */
+static bool has_one_heir(struct testbed *bed, node_id place, uint32_t key, node_id heir)
+{
+    const struct cluster_shard *shard = shard_at(bed, place, key);
+    return shard != NULL && shard->replicas.count == 1 && !is_wanted(bed, place, key) &&
+           bed->losses.views[heir].self == UINT64_C(1) << shard->replicas.nodes[0];
 }
 
 /* A replica that is being filled, or that has passed its data to others, may be deleted. */
@@ -65,7 +82,11 @@ void kept_data_note_key(struct testbed *bed, uint32_t key)
             *disk = (struct kept_version){0};
         }
         const struct kept_version version = read_version(bed, place, key);
-        if (dot_compare(version.stamp, bed->kept.passed_on[place][key]) != 0) {
+        struct dot *passed_on = &bed->kept.passed_on[place][key];
+        if (passed_on->hlc != 0 && is_wanted(bed, place, key)) {
+            *passed_on = (struct dot){0};
+        }
+        if (dot_compare(version.stamp, *passed_on) != 0) {
             keep_newer(disk, version);
         }
         keep_newer(&bed->kept.owed[key], *disk);
@@ -88,7 +109,7 @@ void kept_data_destroy(struct testbed *bed, node_id place)
         for (node_id other = 1; other <= TESTBED_HOSTS; other++) {
             struct kept_version *disk = &bed->kept.disks[other][key];
             if (lost.hlc != 0 && dot_compare(disk->stamp, lost) == 0 &&
-                has_one_heir(bed, other, key)) {
+                has_one_heir(bed, other, key, place)) {
                 bed->kept.passed_on[other][key] = lost;
                 *disk = (struct kept_version){0};
             }

@@ -8,7 +8,8 @@
  * again under a later one does not pass for a later write.
  *
  * A move ends before the old replica is deleted. If a shard's only replica is destroyed in between,
- * the old one cannot know that, so it does not owe the versions that it had passed on.
+ * the old one cannot know that, so it does not owe the versions that it had passed on, unless
+ * the shard returns to it.
  */
 #ifndef Q_SIM_DIALECT_KEPT_DATA_H
 #define Q_SIM_DIALECT_KEPT_DATA_H
