@@ -31,7 +31,10 @@ bool merged_asks(struct merged *merged, struct merged_ask *ask, uint64_t random)
     }
     ask->member_count = merged->member_count;
     for (size_t i = 0; i < merged->member_count; i++) {
-        ask->is_on_many[i] = merged->members[i].added.is_on_many;
+        const struct merged_member *member = &merged->members[i];
+        ask->is_on_many[i] = member->added.is_on_many;
+        ask->is_gone[i] = (is_by_quorum(ask->level) && member->is_gone_on_many) ||
+                          (ask->level != CAUSAL_ONE && (member->gone_for >> ask->client & 1) != 0);
     }
     if (ask->op == MERGED_INCR) {
         merged->asked++;
@@ -127,18 +130,32 @@ static bool is_newer_than_field(const struct merged *merged, uint32_t member, ui
     return merged->is_hash && time > merged->members[member].added.time;
 }
 
-static void check_members(const struct merged *merged,
+/* The request has made or seen the member's removal. */
+static void note_gone(struct merged_member *member, const struct merged_ask *ask)
+{
+    member->is_gone_on_many |= is_by_quorum(ask->level);
+    member->gone_for |= 1U << ask->client;
+}
+
+static void check_members(struct merged *merged,
                           const struct merged_ask *ask,
                           struct bytes value,
                           struct violation *violation)
 {
     check_last(merged, value, violation);
     for (size_t i = 0; i < ask->member_count; i++) {
-        const struct merged_member *member = &merged->members[i];
+        struct merged_member *member = &merged->members[i];
+        const bool is_there = has_member(value, i);
         const bool is_own =
             ask->level != CAUSAL_ONE && member->client == ask->client && member->added.is_done;
         const bool is_wanted = is_own || (is_by_quorum(ask->level) && ask->is_on_many[i]);
-        if (is_wanted && !member->is_leaving && !has_member(value, i)) {
+        if (is_there && ask->is_gone[i]) {
+            violation_report(violation, "merged",
+                             "client %u finds member m%zu, which was taken out; the set has %.*s",
+                             ask->client, i, (int)value.size, (const char *)value.data);
+        } else if (is_wanted && !is_there && member->is_leaving) {
+            note_gone(member, ask);
+        } else if (is_wanted && !is_there) {
             violation_report(violation, "merged",
                              "client %u does not find member m%zu, which %s; the set has %.*s",
                              ask->client, i, is_own ? "it has put in" : "a quorum had taken",
@@ -159,6 +176,7 @@ void merged_answered(struct merged *merged,
     int64_t *known = &merged->known[ask->client];
     for (size_t i = 0; i < ask->replaced_count; i++) {
         merged->members[ask->replaced[i]].removed = change;
+        note_gone(&merged->members[ask->replaced[i]], ask);
     }
     switch (ask->op) {
     case MERGED_INCR:
@@ -183,6 +201,7 @@ void merged_answered(struct merged *merged,
         if ((number == 1 && ask->replaced_count == 0) ||
             is_newer_than_field(merged, ask->member, change.time)) {
             merged->members[ask->member].removed = change;
+            note_gone(&merged->members[ask->member], ask);
         }
         return;
     case MERGED_SMEMBERS: check_members(merged, ask, value, violation); return;

@@ -10,6 +10,8 @@
  *   never counts less than an earlier quorum read.
  * - A read at level `causal` or above finds what its client has done, and counts no less than that
  *   client has seen and added.
+ * - A removed member stays away: from quorum reads once a quorum has taken or shown its removal,
+ *   and from a client's reads at `causal` or above once that client has made or seen it.
  * - "last" is from a write at least as new as that of every other field in the same reply.
  * - At the end, everything acknowledged is there, and nothing that was never requested.
  */
@@ -36,8 +38,10 @@ struct merged_change {
 };
 
 struct merged_member {
-    uint32_t client; /* The client that added the member. */
-    bool is_leaving; /* Its removal has been requested. */
+    uint32_t client;      /* The client that added the member. */
+    bool is_leaving;      /* Its removal has been requested. */
+    bool is_gone_on_many; /* A quorum has acknowledged or shown its removal. */
+    uint32_t gone_for;    /* A bit for each client that has made or seen its removal. */
     struct merged_change added;
     struct merged_change removed;
 };
@@ -65,6 +69,7 @@ struct merged_ask {
     int64_t least;       /* The lowest count that a read may return. */
     size_t member_count; /* Members that existed when the request was sent. */
     bool is_on_many[MERGED_MEMBERS_MAX];
+    bool is_gone[MERGED_MEMBERS_MAX]; /* A read must not find the member. */
 };
 
 /* Call before a request is sent: completes `ask`. Returns false if there is no room for another
