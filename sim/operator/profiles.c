@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "sim/world/draw.h"
 #include "sim/world/testnet.h"
 
 /* The leaderless keyspace of a dialect, whose shards are dealt out to the founders. */
@@ -94,9 +95,10 @@ void profiles_tune(const char *name, struct node_options *options)
     }
 }
 
-static void set_common_options(struct node_options *out_options)
+static void set_common_options(const struct prng *prng, struct node_options *out_options)
 {
     *out_options = testnet_default_options();
+    out_options->removed_wait_ms = draw_removed_wait_ms(prng);
     out_options->rejoin = true;
     out_options->replication = 3;
     out_options->quiet_after_ms = 500;
@@ -106,7 +108,7 @@ static void set_common_options(struct node_options *out_options)
 
 void profiles_draw_none(struct prng *prng, struct node_options *out_options)
 {
-    set_common_options(out_options);
+    set_common_options(prng, out_options);
     out_options->shard_count = (uint32_t)prng_between(prng, 1, 3);
     out_options->moves_max = (uint32_t)prng_between(prng, 1, 4);
     out_options->dead_after_ms = prng_chance(prng, 1, 2) ? DEAD_AFTER_MS : 3000;
@@ -119,7 +121,7 @@ const char *profiles_draw(struct prng *prng, size_t founders, struct node_option
         profiles_draw_none(prng, out_options);
         return "none";
     }
-    set_common_options(out_options);
+    set_common_options(prng, out_options);
     const size_t which = prng_below(prng, sizeof PROFILES / sizeof PROFILES[0]);
     profiles_tune(PROFILES[which].name, out_options);
     if (out_options->rebuilds_map) {

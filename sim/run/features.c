@@ -48,6 +48,7 @@ void features_draw_causal(struct sim_options *out, uint64_t seed)
         out->page_keys = prng_chance(&prng, 1, 2) ? (uint32_t)prng_between(&prng, 2, 8) : 0;
         /* In a shard with one CRDT value, the code for plain versions goes unused. */
         out->rover_strings = out->contender_count > 0 && prng_chance(&prng, 1, 2);
+        out->removed_wait_ms = draw_removed_wait_ms(&prng);
     }
 }
 

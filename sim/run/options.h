@@ -43,6 +43,8 @@
     X(uint32_t, replace_after_ms, "replace_after_ms", 0, 1000000000, 0,                            \
       "... and after which what it holds is made anew elsewhere")                                  \
     X(bool, replaces_stopped, "replace_stopped", 0, 1, 0, "... at once when its process is down")  \
+    X(uint32_t, removed_wait_ms, "removed_wait_ms", 0, 1000000000, 0,                              \
+      "how long the leaderless writes of a removed node are awaited")                              \
     X(uint32_t, prefer_after_ms, "prefer_after_ms", 0, 3600000, 0,                                 \
       "a leader hands over to the preferred one")                                                  \
     X(uint32_t, zone_count, "zones", 0, 3, 0, "nodes are in so many, and keyspaces prefer one")    \

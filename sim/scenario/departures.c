@@ -7,6 +7,7 @@
 #include "node/groups/groups.h"
 #include "node/router/map/map_change.h"
 #include "sim/world/clock.h"
+#include "sim/world/draw.h"
 #include "sim/world/testnet_storage.h"
 
 #define CHECKER     "departures"
@@ -312,6 +313,7 @@ void departures_run(uint64_t seed, struct violation *violation)
     options.rejoin = true;
     options.dead_after_ms = loses_a_write ? IDLE_MS : PATIENCE_MS;
     options.own_replica_ms = prng_chance(&scenario->prng, 3, 4) ? 100 : 0;
+    options.removed_wait_ms = draw_removed_wait_ms(&scenario->prng);
     options.seed = prng_next(&scenario->prng);
     testnet_init(&scenario->testnet, &options, SIM_WALL_BASE_MS);
     testnet_power_on_all(&scenario->testnet, scenario->storages, &scenario->prng, violation,

@@ -649,6 +649,7 @@ static void set_options(struct scenario *scenario, enum double_bootstrap_profile
     const bool has_view =
         profile == DOUBLE_BOOTSTRAP_SHARDED || profile == DOUBLE_BOOTSTRAP_PARTITIONED;
     *out = testnet_default_options();
+    out->removed_wait_ms = draw_removed_wait_ms(&scenario->prng);
     out->seed = prng_next(&scenario->prng);
     out->address_count = scenario->founders;
     for (node_id id = 1; id <= scenario->founders; id++) {

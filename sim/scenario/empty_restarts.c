@@ -12,6 +12,7 @@
 #include "node/router/map/map_change.h"
 #include "sim/scenario/awaited_call.h"
 #include "sim/world/clock.h"
+#include "sim/world/draw.h"
 #include "sim/world/testnet_storage.h"
 
 #include <stdio.h>
@@ -466,6 +467,7 @@ static void set_options(struct scenario *scenario, struct node_options *out)
     out->watch_ms = is_sharded ? 100 : 0;
     out->replication = is_sharded ? 3 : 0;
     out->dead_after_ms = 2000;
+    out->removed_wait_ms = draw_removed_wait_ms(&scenario->prng);
     out->seed = prng_next(&scenario->prng);
     out->own.has_guests = true;
     out->own.keyspace = (struct cluster_keyspace){

@@ -40,3 +40,13 @@ uint64_t draw_log_uniform(struct prng *prng, uint64_t low, uint64_t high)
     const uint64_t to = from > high / 2 ? high : from * 2;
     return prng_between(prng, from, to < from ? from : to);
 }
+
+uint32_t draw_removed_wait_ms(const struct prng *prng)
+{
+    struct prng own;
+    prng_init(&own, prng->state[0]);
+    if (prng_chance(&own, 1, 2)) {
+        return 86400000;
+    }
+    return prng_chance(&own, 1, 2) ? (uint32_t)draw_log_uniform(&own, 1000, 30000) : 0;
+}

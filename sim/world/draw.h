@@ -14,5 +14,8 @@ uint64_t draw_exponential(struct prng *prng, uint64_t mean);
  * Fault rates of every magnitude matter, and a uniform draw would nearly always give a large
  * one. */
 uint64_t draw_log_uniform(struct prng *prng, uint64_t low, uint64_t high);
+/* Returns a value of `removed_wait_ms`: its default, one that runs out, or 0. It only reads `prng`,
+ * so a seed's other draws stay as they are. */
+uint32_t draw_removed_wait_ms(const struct prng *prng);
 
 #endif

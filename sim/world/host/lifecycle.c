@@ -121,6 +121,7 @@ static void set_node_options(struct host *host, struct node_options *out)
         .dead_after_ms = options->dead_after_ms,
         .replace_after_ms = options->replace_after_ms,
         .replaces_stopped = options->replaces_stopped,
+        .removed_wait_ms = options->removed_wait_ms,
         .prefer_after_ms = options->prefer_after_ms,
         .checksum_every_ms = options->checksum_every_ms,
         .checksum_step_bytes = options->checksum_step,
