@@ -11,6 +11,7 @@
 #include "core/cluster/zones.h"
 #include "node/control/membership/epoch_fence.h"
 #include "node/groups/groups.h"
+#include "node/leaderless/shards.h"
 #include "sim/operator/session.h"
 
 #define CHECKER "repair"
@@ -239,6 +240,42 @@ static bool start_absent(struct fleet *fleet)
     return has_started;
 }
 
+/* Whether the machine has a replica of the shard that has no room for another departed origin. */
+static bool is_out_of_room(const struct fleet *fleet,
+                           node_id place,
+                           const struct cluster_shard *shard)
+{
+    const struct node *node = testnet_node(&fleet->testnet, place);
+    const struct leaderless_replica *replica =
+        node != NULL ? groups_leaderless(node->groups, shard->group) : NULL;
+    return replica != NULL && departed_count(shard, &replica->core.applied) > DEPARTED_MAX;
+}
+
+/* Restarts the members with --removed-wait-ms 0, as the warning `removal_blocked` asks. */
+static bool unblock_removal(struct fleet *fleet)
+{
+    for (size_t i = 0; i < fleet->map->shard_count && fleet->options.removed_wait_ms > 0; i++) {
+        const struct cluster_shard shard = fleet->map->shards[i];
+        bool is_blocked = false;
+        for (node_id place = 1; place <= SIM_NODES_MAX; place++) {
+            is_blocked = is_blocked || is_out_of_room(fleet, place, &shard);
+        }
+        if (!is_blocked || fleet_count_lost(fleet, &shard.abandoned) == 0) {
+            continue;
+        }
+        fleet_trace(fleet, "operator: the writes of removed nodes are given up");
+        fleet->options.removed_wait_ms = 0;
+        for (node_id place = 1; place <= SIM_NODES_MAX; place++) {
+            if (fleet_is_member(fleet, place)) {
+                fleet_stop(fleet, place);
+                fleet_start(fleet, place);
+            }
+        }
+        return true;
+    }
+    return false;
+}
+
 static void repair_cluster(struct session *session, uint64_t idle_ms)
 {
     struct fleet *fleet = &session->fleet;
@@ -248,7 +285,8 @@ static void repair_cluster(struct session *session, uint64_t idle_ms)
     const struct cluster_node *lost = find_lost(fleet);
     if (idle_ms >= SELF_REPAIR_MS && has_lost_group(fleet)) {
         command_recover(session, NODE_NONE);
-    } else if (idle_ms >= SELF_REPAIR_MS && is_rebuilding(fleet) && start_absent(fleet)) {
+    } else if (idle_ms >= SELF_REPAIR_MS &&
+               ((is_rebuilding(fleet) && start_absent(fleet)) || unblock_removal(fleet))) {
         return;
     } else if (lost != NULL) {
         replace_or_remove(session, lost);
