@@ -159,6 +159,8 @@ restore:
   span: ""
   # If that time cannot be restored, the nearest earlier one is. Leaderless keyspaces need this.
   allowEarlier: false
+  # Keeps the last writes of shards that the archive has further than others.
+  allowUnevenEnd: false
   # Accepts a state from during an import, which may lack keys of that import's source.
   allowUnfinishedImport: false
   resources:

@@ -75,6 +75,9 @@
             {{- if .allowEarlier }}
             - --allow-earlier
             {{- end }}
+            {{- if .allowUnevenEnd }}
+            - --allow-uneven-end
+            {{- end }}
             {{- if .allowUnfinishedImport }}
             - --allow-unfinished-import
             {{- end }}

@@ -2,6 +2,7 @@
 
 #include "base/err.h"
 #include "base/min_max.h"
+#include "core/raft/log.h"
 #include "db/cross_shard/shard_commands.h"
 #include "db/machine/eviction.h"
 #include "db/script/effects.h"
@@ -55,6 +56,13 @@ bool entry_is_locking(struct bytes payload, struct bytes *scratch)
     }
     return op != OP_LIMIT &&
            (op == OP_FORGET || (op_infos[op].flags & (COMMAND_LOCKS | COMMAND_UNLOCKS)) != 0);
+}
+
+bool entry_may_write(const struct raft_entry *entry, struct bytes *scratch)
+{
+    const enum op op = request_peek_op(entry->payload);
+    return entry->kind == RAFT_ENTRY_COMMAND && op != OP_CHECKSUM && op != OP_TICK &&
+           op != OP_CLOCK && op != OP_RESOLVE && !entry_is_locking(entry->payload, scratch);
 }
 
 static size_t count_sized(struct reader r)

@@ -1,10 +1,11 @@
 #include "server/restore_at/archive_replay.h"
 
 #include "base/err.h"
+#include "base/min_max.h"
 #include "base/os/heap.h"
-#include "cli/backup/archive/end.h"
 #include "cli/backup/archive/restorable.h"
 #include "cli/backup/format/rows_file.h"
+#include "db/archive/entry_summary.h"
 #include "db/archive/row_page.h"
 #include "server/memory/allocator.h"
 
@@ -14,10 +15,6 @@
 /* An entry or row above this size is copied several times in memory, so the engine's caches shrink
  * to make room for it. */
 #define LARGE_ENTRY_SIZE ((size_t)8 * 1024 * 1024)
-/* The archiver reads one node after another, so the logs end at different moments. A replay of all
- * entries therefore stops at the last watermark, unless that would drop more than this time of
- * writes, or those that a stopping archiver has saved. */
-#define UNEVEN_END_MS 1000
 
 static void follow_space(struct archive_replay *run)
 {
@@ -166,6 +163,9 @@ static bool add_entry(struct archive_replay *run, const struct archive_entry *ar
                                      .hlc = archived->hlc,
                                      .kind = (enum raft_entry_kind)archived->kind,
                                      .payload = archived->payload};
+    if (archived->shard != CLUSTER_GROUP_ROOT && entry_may_write(&entry, run->arguments)) {
+        run->write_read_ms = max_u64(run->write_read_ms, archived->read_at_ms);
+    }
     run->bytes_read += entry.payload.size;
     follow_space(run);
     const bool is_large = entry.payload.size > LARGE_ENTRY_SIZE;
@@ -232,16 +232,46 @@ static bool read_log(struct archive_replay *run, struct archive_cursor *cursor)
     }
 }
 
+/* The archiver reads one node after another, so the logs end at different moments. From the last
+ * watermark's millisecond on, they may have a write without an earlier one to another shard. */
+static uint64_t time_limit_ms(const struct archive_replay *run)
+{
+    if (run->archive == NULL || (run->until_ms == REPLAY_ALL_TIMES && run->keeps_uneven_end)) {
+        return REPLAY_ALL_TIMES;
+    }
+    return min_u64(run->until_ms, archive_last_watermark_ms(run->archive, run->plan) - 1);
+}
+
 static bool replay_log(struct archive_replay *run)
 {
     struct archive_cursor *cursor = archive_cursor_new(run->archive, run->plan);
+    run->arguments = heap_alloc_raw(REQUEST_ARGS_MAX * sizeof *run->arguments);
     run->bytes_read = 0;
     run->watermark_ms = 0;
+    run->write_read_ms = 0;
     progress_begin_logged(&run->progress, run->client->errors, "log");
     const bool is_read = read_log(run, cursor);
     progress_end(&run->progress);
+    heap_free(run->arguments);
     archive_cursor_free(cursor);
+    /* If all logs were read to their ends again after the last write, they end at one moment,
+     * whatever the entries' timestamps say. */
+    if (run->until_ms == REPLAY_ALL_TIMES &&
+        run->write_read_ms < archive_last_watermark_ms(run->archive, run->plan)) {
+        replay_lift_limit(run->replay);
+    }
     return is_read;
+}
+
+static bool finish_replay(struct archive_replay *run)
+{
+    if (!check_replay(run, replay_finish(run->replay))) {
+        return false;
+    }
+    run->overrun_ms = run->until_ms == REPLAY_ALL_TIMES
+                          ? minus_u64(replay_left_out_ms(run->replay), time_limit_ms(run))
+                          : 0;
+    return true;
 }
 
 bool archive_replay_run(struct archive_replay *run, keyspace_id keyspace)
@@ -261,20 +291,15 @@ bool archive_replay_run(struct archive_replay *run, keyspace_id keyspace)
                    source_check_choose(run->check, run->plan, run->until_ms, &run->watermark_ms))) {
         return false;
     }
-    const bool trims_end = run->until_ms == REPLAY_ALL_TIMES && run->archive != NULL &&
-                           !archive_is_end_recorded(run->archive);
-    run->replay = replay_new(
-        &(struct replay_options){.engine = engine,
-                                 .until_ms = trims_end ? run->plan->at_ms : run->until_ms,
-                                 .overrun_ms_max = trims_end ? UNEVEN_END_MS : 0,
-                                 .keyspace = keyspace,
-                                 .queue_size_max = QUEUE_SIZE_MAX,
-                                 .on_stop = source_check_stop,
-                                 .context = run->check});
+    run->replay = replay_new(&(struct replay_options){.engine = engine,
+                                                      .until_ms = time_limit_ms(run),
+                                                      .keyspace = keyspace,
+                                                      .queue_size_max = QUEUE_SIZE_MAX,
+                                                      .on_stop = source_check_stop,
+                                                      .context = run->check});
     /* Flushing the cache at the end detects a full disk before the cluster is changed. */
     return check_replay(run, source_check_add_stops(run->check, run->replay)) &&
-           (run->archive == NULL || replay_log(run)) &&
-           check_replay(run, replay_finish(run->replay)) &&
+           (run->archive == NULL || replay_log(run)) && finish_replay(run) &&
            check_replay(run, source_check_finish(run->check, run->replay, &run->compared)) &&
            check_replay(run, scratch_engine_shrink(&run->scratch));
 }

@@ -29,7 +29,8 @@ struct archive_replay {
     const json_t *base_manifest;
     const char *scratch_parent;
     const struct cluster_client *client;
-    uint64_t until_ms;
+    uint64_t until_ms; /* REPLAY_ALL_TIMES = up to the last moment that all shards have reached. */
+    bool keeps_uneven_end; /* With REPLAY_ALL_TIMES: all entries are replayed instead. */
     /* Outputs. */
     struct scratch_engine scratch;
     struct replay *replay;
@@ -38,6 +39,8 @@ struct archive_replay {
     /* The cluster's clock was ahead at `until_ms`. Some writes from before that time then have
      * later timestamps, and are left out. */
     bool was_clock_ahead;
+    /* With REPLAY_ALL_TIMES: by how long some shard's writes go on after the restored moment. */
+    uint64_t overrun_ms;
     char error[ARCHIVE_ERROR_SIZE];
     enum failed_part failed_part;
     keyspace_id keyspace;  /* The keyspace of the last run. */
@@ -47,6 +50,8 @@ struct archive_replay {
     struct progress progress;
     uint64_t bytes_read;
     uint64_t base_size;
+    uint64_t write_read_ms;  /* The latest cluster time at which the archiver read a write. */
+    struct bytes *arguments; /* Owned during replay_log: scratch for decoding an entry. */
     group_id loading;
     bool has_engine_failed;
 };

@@ -54,8 +54,8 @@ static bool use_latest(struct fallback *fallback)
     char time[ARCHIVE_TIME_SIZE];
     fallback->is_latest = true;
     if (!archive_span_has_ended(run->archive, plan)) {
-        /* Admit entries after the last watermark (the time up to which the log is known to be
-         * complete). Only in a span that has ended can they belong to a diverged history. */
+        /* The replay may admit entries after the last watermark (the time up to which the log is
+         * known to be complete). In a span that has ended they can belong to a diverged history. */
         fallback->until_ms = REPLAY_ALL_TIMES;
         return true;
     }

@@ -13,6 +13,9 @@
 #include "server/restore_at/source_report.h"
 
 #define MEMORY_BUDGET ((uint64_t)256 * 1024 * 1024)
+/* A running archiver has always read some shards a little further than others. `latest` leaves out
+ * this time of writes without asking. */
+#define OVERRUN_MS_MAX 1000
 
 struct base {
     struct object_store *store;
@@ -120,6 +123,26 @@ static bool accept_clocks(struct archive_restore *restore)
                        "time after %s. The nodes' clocks disagreed: a later time may restore more",
                        archive_time_text(held_back_ms, time), restore->time);
     } else {
+        return true;
+    }
+    return accept_earlier(restore);
+}
+
+/* A rehearsal accepts an uneven end, because a running archiver may just be catching up. */
+static bool accept_end(struct archive_restore *restore)
+{
+    struct archive_replay *run = &restore->run;
+    if (run->overrun_ms <= OVERRUN_MS_MAX) {
+        return true;
+    }
+    (void)snprintf(run->error, sizeof run->error,
+                   "the archive has all shards only up to %s, and writes to some for %.1f s more, "
+                   "because the archiver was behind or a shard had no leader. A running archiver "
+                   "may still catch up. --allow-uneven-end keeps those writes, although they may "
+                   "lack earlier ones",
+                   restore->time, (double)run->overrun_ms / 1000);
+    if (restore->request->verify_only) {
+        cluster_error(run->client, "%s", run->error);
         return true;
     }
     return accept_earlier(restore);
@@ -333,10 +356,13 @@ static void describe_source(struct archive_restore *restore)
 {
     const struct archive_plan *plan = &restore->fallback.plan;
     const bool is_latest = restore->fallback.is_latest;
+    const bool is_uneven =
+        restore->run.until_ms == REPLAY_ALL_TIMES && restore->run.keeps_uneven_end;
     json_t *report = restore->source.report;
     (void)archive_time_text(plan->at_ms, restore->time);
     (void)json_object_set_new(report, "at", json_string(restore->time));
     (void)json_object_set_new(report, "exact", json_boolean(!is_latest));
+    (void)json_object_set_new(report, "uneven", json_boolean(is_uneven));
     (void)json_object_set_new(report, "end_recorded",
                               json_boolean(archive_is_end_recorded(restore->run.archive)));
     (void)json_object_set_new(report, "span", json_integer((json_int_t)plan->span));
@@ -346,7 +372,8 @@ static void describe_source(struct archive_restore *restore)
      * different states for the same time. */
     const uint64_t cluster_id = replay_root(restore->run.replay)->map->cluster_id;
     restore->source.id =
-        hash_bytes_seeded(bytes_of_text(restore->time), cluster_id + is_latest + 2 * plan->span);
+        hash_bytes_seeded(bytes_of_text(restore->time),
+                          cluster_id + is_latest + 2 * plan->span + ((uint64_t)is_uneven << 63));
 }
 
 static bool prepare_archive(struct archive_restore *restore)
@@ -378,7 +405,8 @@ static bool prepare_archive(struct archive_restore *restore)
     if (has_plan) {
         describe_source(restore);
     }
-    return has_plan && (restore->request->only_users || accept_clocks(restore));
+    return has_plan &&
+           (restore->request->only_users || (accept_end(restore) && accept_clocks(restore)));
 }
 
 static bool prepare_base(struct archive_restore *restore)
@@ -413,7 +441,9 @@ enum cli_exit restore_at(const struct restore_request *request,
         .request = request,
         .store = store,
         .fallback = {.client = &request->client, .options = options, .run = &restore.run},
-        .run = {.scratch_parent = options->scratch_parent, .client = &request->client},
+        .run = {.scratch_parent = options->scratch_parent,
+                .client = &request->client,
+                .keeps_uneven_end = options->allows_uneven_end},
         .source = {.manifest = json_object(),
                    .report = json_object(),
                    .read = read_shard,

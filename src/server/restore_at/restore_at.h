@@ -7,10 +7,11 @@
 #include "server/restore_at/source_check.h"
 
 struct restore_at_options {
-    uint64_t at_ms;        /* May be ARCHIVE_LATEST. */
-    uint64_t span;         /* The archive's gapless period to use; may be ARCHIVE_ANY_SPAN. */
-    bool allows_earlier;   /* If that time cannot be restored, use the nearest earlier one. */
-    bool ignores_mismatch; /* A replay that differs from its source is restored with a warning. */
+    uint64_t at_ms;         /* May be ARCHIVE_LATEST. */
+    uint64_t span;          /* The archive's gapless period to use; may be ARCHIVE_ANY_SPAN. */
+    bool allows_earlier;    /* If that time cannot be restored, use the nearest earlier one. */
+    bool allows_uneven_end; /* ARCHIVE_LATEST has all entries, although they are not one moment. */
+    bool ignores_mismatch;  /* A replay that differs from its source is restored with a warning. */
     const char *scratch_parent;
     struct source_result *out_compared; /* Written if the replay has succeeded. */
 };

@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 """The archive as a chain: spans, lost catalogs, rival writers, upgrades and counts of requests."""
-# takes: 70 s
+# takes: 90 s
 # time limit: 600 s
 import concurrent.futures
 import itertools
@@ -114,50 +114,110 @@ def unseen_step():
         contains(archiver.restore(corrected_ms, "--verify-only", code=1), "--span")
 
 
-@case("an archiver that stops beside writers ends all shards at one moment")
-def stop_beside_writers():
+class Counters:
     """Each writer increments its counters in turn, so at any moment they descend by at most 1."""
-    counters = [[f"w{writer}:{place}" for place in range(8)] for writer in range(6)]
-    is_done = threading.Event()
 
-    def increment(keys):
-        with Resp(cluster.resp(1), LIMIT_S) as client:
+    KEYS = [[f"w{writer}:{place}" for place in range(8)] for writer in range(6)]
+
+    def __init__(self, cluster):
+        self.cluster = cluster
+        self.delay_s = 0.05
+        self.refuses_pause = False
+        relays = [Relay(cluster.http(node), self.on_request) for node in cluster.all_nodes()]
+        self.archiver = Archiver(
+            {"QUORATE_URL": ",".join(f"http://{one.address}" for one in relays)})
+
+    def on_request(self, request):
+        """Lets the writers go on between the reads of two nodes."""
+        if b"/v1/cluster/log" in request:
+            time.sleep(self.delay_s)
+        if self.refuses_pause and b"pause" in request.partition(b"\r\n")[0]:
+            raise ConnectionResetError
+
+    def increment(self, keys, is_done):
+        with Resp(self.cluster.resp(1), LIMIT_S) as client:
             for key in itertools.cycle(keys):
-                if is_done.is_set():
+                if is_done.wait(0.001):
                     return
                 client.ok("INCR", key)
 
-    def delay(request):
-        """Lets the writers go on between the reads of two nodes."""
-        if b"/v1/cluster/log" in request:
-            time.sleep(0.05)
+    def archive(self, end):
+        """Calls `end` while the archiver and the writers run. Returns the archiver's messages."""
+        is_done = threading.Event()
+        with self.archiver, concurrent.futures.ThreadPoolExecutor(len(self.KEYS)) as pool:
+            writers = [pool.submit(self.increment, keys, is_done) for keys in self.KEYS]
+            try:
+                self.archiver.catch_up()
+                end()
+            finally:
+                is_done.set()
+        for writer in writers:
+            writer.result(LIMIT_S)
+        return self.archiver.process.stderr()
 
-    with Serve(3, ["--shards", 6, "--replication", 1]) as cluster, \
-            concurrent.futures.ThreadPoolExecutor(6) as pool:
+    def restore(self, *flags):
+        name = f"copy{now_ms()}"
+        self.archiver.restore("latest", "--keyspace", "default", "--as", name, *ONE_SHARD, *flags)
+        with Resp(self.cluster.resp(1), LIMIT_S) as client:
+            client.ok("SELECT", name)
+            return [[int(value or 0) for value in client.ok("MGET", *keys)] for keys in self.KEYS]
+
+    def expect_one_moment(self, *flags):
+        restored = self.restore(*flags)
+        for counts in restored:
+            expect(counts == sorted(counts, reverse=True) and counts[0] > 0 and
+                   counts[0] - counts[-1] <= 1, counts)
+        return restored
+
+
+SPREAD = ["--shards", 6, "--replication", 1]
+
+
+@case("an archiver that stops beside writers ends all shards at one moment")
+def stop_beside_writers():
+    with Serve(3, SPREAD) as cluster:
         cluster.start_all()
-        relays = [Relay(cluster.http(node), delay) for node in cluster.all_nodes()]
-        archiver = Archiver({"QUORATE_URL": ",".join(f"http://{one.address}" for one in relays)})
-        for attempt in range(2):
-            is_done.clear()
-            with archiver:
-                writers = [pool.submit(increment, keys) for keys in counters]
-                try:
-                    archiver.catch_up()
-                    archiver.stop()
-                finally:
-                    is_done.set()
-            for writer in writers:
-                writer.result(LIMIT_S)
-            name = f"copy{attempt}"
-            archiver.restore("latest", "--keyspace", "default", "--as", name, *ONE_SHARD)
-            with Resp(cluster.resp(1), LIMIT_S) as client:
-                client.ok("SELECT", name)
-                for keys in counters:
-                    counts = [int(value or 0) for value in client.ok("MGET", *keys)]
-                    expect(counts == sorted(counts, reverse=True) and counts[0] > 0 and
-                           counts[0] - counts[-1] <= 1, counts)
-                client.ok("SELECT", 0)
-                client.ok("FLUSHDB")
+        counters = Counters(cluster)
+        for _ in range(2):
+            said = counters.archive(counters.archiver.stop)
+            expect("different moments" not in said, said)
+            equal(counters.expect_one_moment(), counters.restore("--allow-uneven-end"))
+            equal(settled(cluster.resp(1), "FLUSHDB", limit_s=LIMIT_S), "OK")
+
+
+@case("an archiver whose last pause fails says so, and `latest` is still one moment")
+def stop_without_pause():
+    def stop():
+        counters.refuses_pause = True
+        counters.archiver.stop()
+
+    with Serve(3, SPREAD) as cluster:
+        cluster.start_all()
+        counters = Counters(cluster)
+        said = counters.archive(stop)
+        counters.expect_one_moment("--allow-earlier")  # A slow machine may overrun by a second.
+        contains(said, "the writers could not be paused")
+
+
+@case("if shards end over a second apart, `latest` needs the choice of one moment or all writes")
+def uneven_end():
+    def lag():
+        counters.delay_s = 1.3
+        counters.archiver.catch_up()
+
+    with Serve(3, SPREAD) as cluster:
+        cluster.start_all()
+        counters = Counters(cluster)
+        counters.archive(lag)
+        counters.delay_s = 0
+        refusal = counters.archiver.restore("latest", "--keyspace", 0, "--as", "refused", code=1)
+        for part in ("--allow-earlier", "--allow-uneven-end", "Nothing was changed"):
+            contains(refusal, part)
+        contains(errors_of(counters.archiver, "restore", counters.archiver.destination,
+                           "--verify-only"), "--allow-uneven-end")
+        moment = counters.expect_one_moment("--allow-earlier")
+        every = counters.restore("--allow-uneven-end")
+        expect(sum(map(sum, every)) > sum(map(sum, moment)), (every, moment))
 
 
 @case("an archive without its catalogs is restored and rebuilt, and its end is called unproven")

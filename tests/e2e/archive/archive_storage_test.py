@@ -42,7 +42,7 @@ def moved():
         contains(archiver.restore(at, "--verify-only"), "this is the state of")
         latest = archiver.restore("latest", "--verify-only")
         contains(latest, "replays to a state of 1 key;")  # Its first base is not sound.
-        contains(latest, "some shards may have later ones")
+        contains(latest, "this is the state of")
 
 
 @case("a lost segment is noticed, and a new base makes later times restorable")

@@ -121,6 +121,7 @@ def allow_earlier():
 
     equal(args(""), ["restore", "s3://b/old", "--once"])
     equal(args(", allowEarlier: true"), [*args(""), "--allow-earlier"])
+    equal(args(", allowUnevenEnd: true"), [*args(""), "--allow-uneven-end"])
     equal(args(", allowUnfinishedImport: true"), [*args(""), "--allow-unfinished-import"])
     for span in 0, 2:
         equal(args(f", span: {span}"), [*args(""), f"--span={span}"])

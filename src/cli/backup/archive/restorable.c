@@ -6,6 +6,7 @@
 #include "cli/backup/archive/format/objects.h"
 #include "cli/backup/format/manifest.h"
 #include "cli/connect/cluster_client.h"
+#include "db/archive/log_page.h"
 
 json_t *archive_base_rows(const json_t *manifest, keyspace_id keyspace)
 {
@@ -45,6 +46,15 @@ uint64_t archive_log_size(const struct archive *archive, const struct archive_pl
 bool archive_span_has_ended(const struct archive *archive, const struct archive_plan *plan)
 {
     return catalog_last_span(&archive->catalog)->number != plan->span;
+}
+
+uint64_t archive_last_watermark_ms(const struct archive *archive, const struct archive_plan *plan)
+{
+    struct log_positions positions;
+    return !archive_span_has_ended(archive, plan) &&
+                   log_positions_read(buf_bytes(&archive->catalog.positions), &positions)
+               ? max_u64(positions.complete_ms, plan->complete_ms)
+               : plan->complete_ms;
 }
 
 bool archive_base_has_expired(const struct archive *archive,

@@ -16,6 +16,9 @@ json_t *archive_base_rows(const json_t *manifest, keyspace_id keyspace);
 uint64_t archive_log_size(const struct archive *archive, const struct archive_plan *plan);
 /* Returns whether a later span (a period without gaps) follows the plan's span. */
 bool archive_span_has_ended(const struct archive *archive, const struct archive_plan *plan);
+/* Returns the cluster time before which the plan's span has every acknowledged write. It can be
+ * later than plan->complete_ms, which the archiver limits to its own machine's clock. */
+uint64_t archive_last_watermark_ms(const struct archive *archive, const struct archive_plan *plan);
 /* Reads the catalog again. Returns true if it no longer lists the base in `folder`; *out_first_ms
  * is then the time of its oldest base. */
 bool archive_base_has_expired(const struct archive *archive,

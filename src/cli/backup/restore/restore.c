@@ -61,9 +61,9 @@ static void print_notes(const struct restore *restore, bool is_restored)
     if (at != NULL) {
         (void)fprintf(
             out,
-            cluster_truth(restore->source->report, "exact")
-                ? "this is the state of %s%s\n"
-                : "this has every write up to %s, and some shards may have later ones%s\n",
+            cluster_truth(restore->source->report, "uneven")
+                ? "this has every write up to %s, and some shards may have later ones%s\n"
+                : "this is the state of %s%s\n",
             at,
             has_keys && !request->shifts_deadlines
                 ? ". Keys keep their deadlines, so those that have expired since are left out"

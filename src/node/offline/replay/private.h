@@ -22,6 +22,7 @@ struct replay_shard {
      * say. The shard's clock had run ahead, and the OP_CLOCK entry at this index set it back to a
      * time within the limit. */
     raft_index rewind_index;
+    hlc_time write_stamp; /* Timestamp of the last entry that was added and may change keys. */
     uint64_t command_count;
     struct pending_stop *stops; /* Owned. Sorted descending, so the next stop is last. */
     size_t stop_count;

@@ -1,7 +1,9 @@
 #include "base/check.h"
 #include "base/err.h"
+#include "base/min_max.h"
 #include "base/os/heap_array.h"
 #include "base/os/pages.h"
+#include "db/archive/entry_summary.h"
 #include "db/cross_shard/lock_table.h"
 #include "db/machine/caches.h"
 #include "db/machine/memory/long_entry.h"
@@ -253,16 +255,6 @@ static bool rewinds_into_limit(const struct replay *replay, const struct raft_en
            (uint64_t)request.a <= replay->options.until_ms;
 }
 
-static bool overruns_limit(const struct replay *replay,
-                           const struct replay_shard *shard,
-                           const struct raft_entry *entry)
-{
-    const struct replay_options *options = &replay->options;
-    const uint64_t time_ms = shard_time_at(&shard->machine.time, entry->hlc);
-    return options->overrun_ms_max != 0 && time_ms > options->until_ms &&
-           time_ms - options->until_ms > options->overrun_ms_max;
-}
-
 /* ---- completing decided transactions ---- */
 
 /* Applies the COMMIT that the leader of the transaction's deciding (home) shard would send. Does
@@ -397,8 +389,8 @@ int replay_add(struct replay *replay,
     replay_queue_append(&shard->queue, entry);
     shard->last_stamp = entry->hlc;
     shard->rewind_index = rewinds_into_limit(replay, entry) ? index : shard->rewind_index;
-    if (overruns_limit(replay, shard, entry)) {
-        replay->options.until_ms = REPLAY_ALL_TIMES;
+    if (shard != replay->root && entry_may_write(entry, replay->shared.args)) {
+        shard->write_stamp = entry->hlc;
     }
     replay->added_size += sizeof *entry + entry->payload.size;
     if (replay->added_size < replay->options.queue_size_max / WORK_SHARE) {
@@ -406,6 +398,11 @@ int replay_add(struct replay *replay,
     }
     err = apply_queues(replay);
     return err == Q_OK ? spill_if_full(replay) : err;
+}
+
+void replay_lift_limit(struct replay *replay)
+{
+    replay->options.until_ms = REPLAY_ALL_TIMES;
 }
 
 int replay_finish(struct replay *replay)
@@ -435,6 +432,18 @@ struct machine *replay_root(struct replay *replay)
 uint64_t replay_held_back_ms(const struct replay *replay)
 {
     return replay->held_back_ms;
+}
+
+uint64_t replay_left_out_ms(const struct replay *replay)
+{
+    uint64_t last_ms = 0;
+    for (size_t i = 0; i < replay->shard_count; i++) {
+        const struct replay_shard *shard = replay->shards[i];
+        if (!is_ignored(replay, shard) && shard->write_stamp > shard->machine.meta.shard_time) {
+            last_ms = max_u64(last_ms, shard_time_at(&shard->machine.time, shard->write_stamp));
+        }
+    }
+    return last_ms;
 }
 
 bool replay_next_shard(const struct replay *replay,

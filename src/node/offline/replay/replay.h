@@ -27,8 +27,6 @@ struct replay_stop {
 struct replay_options {
     struct engine *engine; /* Borrowed. */
     uint64_t until_ms;     /* Entries with a later shard time are left out. */
-    /* If not 0: `until_ms` is dropped when an entry is later than it by more than this. */
-    uint64_t overrun_ms_max;
     keyspace_id keyspace;  /* The only one to replay; KEYSPACE_NONE = all. */
     size_t queue_size_max; /* Bytes of waiting entries in memory; more go to the engine. */
     uint32_t purge_max;    /* Must equal the cluster's setting (struct machine). */
@@ -57,6 +55,8 @@ int replay_add(struct replay *replay,
                group_id group,
                raft_index index,
                const struct raft_entry *entry);
+/* Drops the time limit, also for the entries that were added before. */
+void replay_lift_limit(struct replay *replay);
 /* Ends the logs, and completes the transactions that are decided. Returns the errors of replay_add,
  * or Q_ESTALE if the base backup holds only one shard's side of a slot migration, and the cut is
  * too early to include the other side. */
@@ -70,6 +70,8 @@ struct machine *replay_root(struct replay *replay);
 /* Returns the earliest time of an entry that is within the time limit but was not applied, because
  * it depends on an entry that is past the limit or missing. REPLAY_ALL_TIMES = there is none. */
 uint64_t replay_held_back_ms(const struct replay *replay);
+/* Returns the time of the last write that was added but not applied; 0 = there is none. */
+uint64_t replay_left_out_ms(const struct replay *replay);
 
 /* Where the cut lies in one shard's log. */
 struct replay_position {

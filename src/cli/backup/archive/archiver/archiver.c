@@ -22,6 +22,8 @@
  * logs. */
 #define STOP_MS  5000
 #define SLICE_MS 50
+/* The interval between the last readings, while they wait for the slowest node's clock. */
+#define CONFIRM_EVERY_MS 5
 
 static atomic_bool is_stopping;
 
@@ -229,27 +231,45 @@ static bool read_to_end(struct archiver *archiver, uint64_t end_ms)
     return !has_more && has_advanced;
 }
 
-/* Reads the rest of the logs. A restore of `latest` replays all of it, and the nodes are read one
- * after another, so the logs must not grow meanwhile. If a second reading shows that they do, a
- * third one runs in a write pause. Where that is impossible, as while a shard has no majority, the
- * logs end at different moments. */
-static void read_to_one_moment(struct archiver *archiver)
+/* Reads on until the watermark has passed the reading of the last write, which tells a restore that
+ * the logs end at one moment. Returns false if another write comes first, or `end_ms`. */
+static bool confirm_end(struct archiver *archiver, uint64_t end_ms)
 {
-    const uint64_t end_ms = clock_monotonic_ms() + STOP_MS;
+    const uint64_t write_count = archiver->write_count;
+    while (!archiver->has_failed && archiver->tracker != NULL &&
+           archiver->write_count == write_count) {
+        if (log_tracker_complete_ms(archiver->tracker) > archiver->write_read_ms) {
+            return true;
+        }
+        (void)poll(NULL, 0, CONFIRM_EVERY_MS);
+        if (!read_to_end(archiver, end_ms)) {
+            break;
+        }
+    }
+    return false;
+}
+
+/* Reads the rest of the logs, in a write pause if they still grow. Returns NULL if they end at one
+ * moment, and otherwise why not. A restore then cuts them by time, at the last watermark. */
+static const char *read_to_one_moment(struct archiver *archiver)
+{
+    uint64_t end_ms = clock_monotonic_ms() + STOP_MS;
     /* The pause would stall the other shards while it waits for one that does not answer. */
-    if (!read_to_end(archiver, end_ms) || archiver->map->shard_count < 2) {
-        return;
+    if (!read_to_end(archiver, end_ms)) {
+        return "some logs could not be read to their ends";
     }
-    const uint64_t change_count = archiver->catalog->end.change_count;
-    (void)read_to_end(archiver, end_ms); /* Only new changes matter. */
+    if (confirm_end(archiver, end_ms) || archiver->map->shard_count < 2) {
+        return NULL;
+    }
     struct remote_snapshot_pause pause;
-    if (archiver->has_failed || archiver->catalog->end.change_count == change_count ||
+    if (archiver->has_failed ||
         remote_snapshot_pause_begin(&archiver->snapshots, 0, 1, &pause) != Q_OK) {
-        return;
+        return "the writers could not be paused";
     }
-    /* After a failure of either call, the archive still has all that was read. */
-    (void)read_to_end(archiver, clock_monotonic_ms() + STOP_MS);
-    (void)remote_snapshot_pause_end(&archiver->snapshots, &pause);
+    end_ms = clock_monotonic_ms() + STOP_MS;
+    const bool is_even = read_to_end(archiver, end_ms) && confirm_end(archiver, end_ms);
+    (void)remote_snapshot_pause_end(&archiver->snapshots, &pause); /* confirm_end has checked. */
+    return is_even ? NULL : "the logs grew during the write pause";
 }
 
 /* Archives what was written before the signal, as far as the nodes serve it in time. */
@@ -266,7 +286,7 @@ static void stop(struct archiver *archiver)
         (void)poll(NULL, 0, SLICE_MS);
         archiver_finish_job(archiver);
     }
-    read_to_one_moment(archiver);
+    const char *uneven = read_to_one_moment(archiver);
     char time[ARCHIVE_TIME_SIZE];
     if (!archiver_commit(archiver)) {
         if (archiver->committed_ms != 0) {
@@ -280,10 +300,16 @@ static void stop(struct archiver *archiver)
     archiver_save_retention(archiver, true);
     if (archiver->committed_ms == 0) {
         cluster_error(archiver->client, "stopped: no time can be restored yet");
-    } else {
-        cluster_error(archiver->client, "stopped: the last time that can be restored is %s",
-                      archive_time_text(archiver->committed_ms, time));
+        return;
     }
+    if (uneven != NULL) {
+        cluster_error(archiver->client,
+                      "warning: %s, so the shards may end at different moments. A restore leaves "
+                      "out the writes after the last time that all have reached",
+                      uneven);
+    }
+    cluster_error(archiver->client, "stopped: the last time that can be restored is %s",
+                  archive_time_text(archiver->committed_ms, time));
 }
 
 /* Prints an error and returns false on failure. The caller closes the archiver in either case. */

@@ -1,6 +1,7 @@
 /* Stores the log entries that the archiver's log tracker delivers, records the flushes and drops of
  * keyspaces among them, and commits the archive. */
 #include "base/err.h"
+#include "base/min_max.h"
 #include "base/os/clock.h"
 #include "cli/backup/archive/archiver/private.h"
 #include "cli/backup/archive/archiver/schedule.h"
@@ -43,6 +44,10 @@ static void note_command(struct archiver *archiver,
                          const struct raft_entry *entry)
 {
     archiver->catalog->end.change_count += !entry_is_locking(entry->payload, archiver->arguments);
+    if (entry_may_write(entry, archiver->arguments)) {
+        archiver->write_count++;
+        archiver->write_read_ms = max_u64(archiver->write_read_ms, batch->read_at_ms);
+    }
     archiver->replay_ns += schedule_replay_ns(entry->payload, archiver->arguments);
     if (entry_is_flush(entry->payload, archiver->arguments)) {
         catalog_event_write(
@@ -224,6 +229,7 @@ void archiver_record_gap(struct archiver *archiver, const char *reason)
     archiver->tracker = NULL;
     archiver->has_announced_range = false;
     archiver->last_read_ms = 0;
+    archiver->write_read_ms = 0;
     archiver->replaced_ms = 0;
     if (archiver->job != NULL) {
         archive_job_cancel(archiver->job);

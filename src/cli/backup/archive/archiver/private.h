@@ -49,7 +49,9 @@ struct archiver {
     struct log_tracker *tracker; /* Owned; NULL if a new one must be started. */
     /* Owned: a copy of the tracker's cluster map, to compare the next one with. */
     struct cluster_map *map;
-    uint64_t last_read_ms; /* Cluster time at which the last entries were served. */
+    uint64_t last_read_ms;  /* Cluster time at which the last entries were served. */
+    uint64_t write_read_ms; /* The latest such time of an entry that may hold a write. */
+    uint64_t write_count;   /* Such entries that this process has read. */
     /* The earliest time of a command since the logs were last read to their ends; 0 = none. */
     uint64_t earliest_entry_ms;
     uint64_t resumed_ms; /* The watermark from which the tracker resumed. */
