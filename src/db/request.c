@@ -6,6 +6,7 @@
 #include "core/cluster/slot.h"
 #include "db/blocking.h"
 #include "db/script/effects.h"
+#include "db/text/request_id.h"
 #include "db/transaction.h"
 
 /* The encoding of a request:
@@ -38,7 +39,7 @@ enum present {
 #define FLAGS_ALL         0xffffffU
 #define HEAD_SIZE         8U
 
-_Static_assert(REQUEST_ID_SIZE_MAX <= UINT8_MAX, "the id's size is one byte");
+_Static_assert(REQUEST_ID_OWNED_SIZE_MAX <= UINT8_MAX, "the id's size is one byte");
 
 #define OP_WIDE 0x80U
 
@@ -134,7 +135,7 @@ size_t request_encoded_size(const struct request *request)
 
 static void write_optional(const struct request *request, struct writer *w)
 {
-    Q_CHECK(request->request_id.size <= REQUEST_ID_SIZE_MAX);
+    Q_CHECK(request->request_id.size <= REQUEST_ID_OWNED_SIZE_MAX);
     if (request->max_stale_ms != 0) {
         write_u64(w, request->max_stale_ms);
     }
@@ -333,7 +334,7 @@ static bool present_fits(const struct request *request, uint8_t present)
 {
     return present == 0 || (present_of(request) == present &&
                             (request->fingerprint == 0 || request->request_id.size > 0) &&
-                            request->request_id.size <= REQUEST_ID_SIZE_MAX);
+                            request->request_id.size <= REQUEST_ID_OWNED_SIZE_MAX);
 }
 
 Q_FLATTEN Q_NOINLINE static int decode(struct bytes in,

@@ -33,7 +33,7 @@ static const char *const introduction =
     "An id is `<unix ms>-<1 to 40 of A-Z a-z 0-9 _ ->`. With another operation or other keys of "
     "the\n"
     "same hash slot it is `REQIDREUSED`; values and conditions are not compared. With a key of\n"
-    "another slot it is a new request.\n"
+    "another slot, or from another user, it is a new request.\n"
     "\n"
     "The last column of the tables below says which options a command takes:\n"
     "\n"

@@ -4,6 +4,7 @@
 #include "core/cluster/slot.h"
 #include "db/collection/page.h"
 #include "db/machine/notify.h"
+#include "db/text/request_id.h"
 
 enum { CHANGE_KEEPS_OLD_PAGES = 1, CHANGE_NEEDS_ID = 2 };
 
@@ -123,7 +124,7 @@ static bool ids_are_sound(struct bytes ids)
         const uint16_t slot = read_u16(&r);
         const struct bytes id = read_sized(&r);
         (void)read_sized(&r);
-        r.failed = r.failed || slot >= SLOT_COUNT || id.size > REQUEST_ID_SIZE_MAX ||
+        r.failed = r.failed || slot >= SLOT_COUNT || id.size > REQUEST_ID_OWNED_SIZE_MAX ||
                    id_key_of(slot, id).name.size == 0;
     }
     return !r.failed;

@@ -1,6 +1,8 @@
 #include "db/text/request_id.h"
 
-#include "base/limits.h"
+#include "base/check.h"
+#include "base/cursor.h"
+#include "base/hash.h"
 
 /* <unix ms>-<name>. 15 digits reach the year 33658. */
 #define ID_DIGITS_MAX 15
@@ -34,4 +36,23 @@ bool request_id_is_sound(struct bytes id)
         }
     }
     return name_size >= 1 && name_size <= ID_NAME_MAX;
+}
+
+struct bytes request_id_own(struct bytes id,
+                            const char *user,
+                            uint8_t room[REQUEST_ID_OWNED_SIZE_MAX])
+{
+    struct writer w = writer_of(room, REQUEST_ID_OWNED_SIZE_MAX);
+    write_bytes(&w, id);
+    write_u8(&w, REQUEST_ID_OWNER_MARK);
+    write_u64(&w, hash_bytes(bytes_of_text(user)));
+    Q_CHECK(!w.failed);
+    return bytes_of(room, writer_size(&w));
+}
+
+struct bytes request_id_owner(struct bytes id)
+{
+    const size_t size = REQUEST_ID_OWNER_SIZE;
+    const bool has_owner = id.size > size && id.data[id.size - size] == REQUEST_ID_OWNER_MARK;
+    return has_owner ? bytes_of(id.data + id.size - size, size) : bytes_of(NULL, 0);
 }

@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
+#include "db/text/request_id.h"
 #include "front/acl/certificate_login.h"
 #include "front/acl/http_access.h"
 #include "front/acl/initial_admin.h"
@@ -326,6 +327,15 @@ void session_script_rights(const struct session *session,
     struct script_rights *rights = &directory->script_rights[user->index];
     script_rights_update(rights, user, node_map(session->front->node->ctx));
     memcpy(out_parts, rights->parts, sizeof rights->parts);
+}
+
+void session_own_request_id(const struct session *session, struct request *request, uint8_t *room)
+{
+    const struct front *front = session->front;
+    const struct user *user = front->checks_access ? session_user(session) : NULL;
+    if (user != NULL && node_has_version(front->node->ctx, CLUSTER_VERSION_8)) {
+        request->request_id = request_id_own(request->request_id, user->record.name, room);
+    }
 }
 
 enum cluster_level session_user_level(const struct session *session)

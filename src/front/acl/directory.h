@@ -100,6 +100,10 @@ const struct user *session_user(const struct session *session);
 /* Gets the permissions that are sent with the session's scripts, valid until the next turn. */
 void session_script_rights(const struct session *session,
                            struct bytes out_parts[SCRIPT_RIGHTS_PARTS]);
+/* Makes the request's id that of the session's user, so that no other user's request matches it.
+ * Call it just before the request is submitted. The id then borrows from `room`, which has
+ * REQUEST_ID_OWNED_SIZE_MAX bytes. Ids have no owner while the cluster has no users. */
+void session_own_request_id(const struct session *session, struct request *request, uint8_t *room);
 /* Returns the consistency level set for the session's user; 0 = none. */
 enum cluster_level session_user_level(const struct session *session);
 /* Returns whether the session may use the keyspace. Safe to call whether or not access is

@@ -3,6 +3,8 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/os/heap.h"
+#include "db/text/request_id.h"
+#include "front/acl/directory.h"
 #include "front/acl/http_access.h"
 #include "front/http/answer.h"
 #include "front/http/keys/changes.h"
@@ -101,6 +103,10 @@ void http_ask_node(struct http_session *http,
     http->is_waiting = true;
     http->write_size = body_weight(http);
     http->session->front->share.writes += http->write_size;
+    uint8_t id[REQUEST_ID_OWNED_SIZE_MAX];
+    if (http->node_request.request.request_id.size > 0) {
+        session_own_request_id(http->session, &http->node_request.request, id);
+    }
     http_timer_start(http, &http->timer, &http->node_request);
     router_submit(http->session->front->node->router, &http->node_request);
 }

@@ -5,6 +5,8 @@
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "db/reply.h"
+#include "db/text/request_id.h"
+#include "front/acl/directory.h"
 #include "front/acl/resp_access.h"
 #include "front/request_level.h"
 #include "front/resp/causal.h"
@@ -372,6 +374,16 @@ static void take_transaction(struct slot *slot, struct transaction *transaction)
         deferred_new(slot, buf_bytes(&transaction->deferred), slot->adapter_count);
 }
 
+static void take_parsed(struct slot *slot, const struct parsed_options *parsed)
+{
+    slot->is_silent = true;
+    slot->asked = parsed->number;
+    slot->node_request.done = parsed->done;
+    slot->node_request.token = parsed->token;
+    slot->node_request.timeout_ms = parsed->timeout_ms;
+    slot->node_request.may_skip_log = slot->node_request.request.op == OP_EXEC;
+}
+
 /* `parsed` is NULL for a command from the connection's input. */
 static void submit_call(struct call *call,
                         enum run run,
@@ -403,12 +415,7 @@ static void submit_call(struct call *call,
     slot->level = request_level_named(call->keyspace, call->request.level);
     slot->run = run;
     if (parsed != NULL) {
-        slot->is_silent = true;
-        slot->asked = parsed->number;
-        slot->node_request.done = parsed->done;
-        slot->node_request.token = parsed->token;
-        slot->node_request.timeout_ms = parsed->timeout_ms;
-        slot->node_request.may_skip_log = call->request.op == OP_EXEC;
+        take_parsed(slot, parsed);
     }
     if (resp->is_tool) {
         slot->node_request.is_of_restore = call_is_of_restore(call);
@@ -424,6 +431,10 @@ static void submit_call(struct call *call,
     }
     if (resp->tracker != NULL) {
         tracking_submit(slot, call);
+    }
+    uint8_t id[REQUEST_ID_OWNED_SIZE_MAX];
+    if (call->request.request_id.size > 0) {
+        session_own_request_id(resp->session, &slot->node_request.request, id);
     }
     Q_CHECK(call->command != NULL);
     if (call->command != batch->last || resp->in_flight == 0) {

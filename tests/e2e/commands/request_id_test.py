@@ -1,20 +1,22 @@
 #!/usr/bin/python3
 """A request id stands for one operation on its keys, through every node and interface."""
 # time limit: 300 s
-# takes: 3 s
+# takes: 8 s
+import base64
 import itertools
 import json
 import time
 
 import e2e_path  # noqa: F401
 import client_library as lib
-from harness import (QUORATE, Error, Resp, Serve, case, contains, equal, expect, http_get, main,
-                     run, settled, wait_until)
+from harness import (QUORATE, Error, Resp, Serve, case, contains, encode, equal, expect, http_get,
+                     main, run, settled, wait_until)
 
 cluster = Serve(4, options=["--shards", "4", "--replication", "3"])
 BYTES = {"Content-Type": "application/octet-stream"}
 JSON = {"Content-Type": "application/json"}
 PASSING = ("CLUSTERDOWN", "TRYAGAIN", "OUTCOMEUNKNOWN")
+PASSWORDS = {"ann": "any", "bob": "any"}
 numbers = itertools.count()
 
 
@@ -31,14 +33,16 @@ def http(node, request_id, method, path, body=None, headers=None):
     return wait_until(attempt, 60, f"{method} {path} is served")
 
 
-def command(node, request_id, *words, queued=(), keyspace=0):
+def command(node, request_id, *words, queued=(), keyspace=0, user=None):
     def attempt():
         with Resp(cluster.resp(node), 30) as connection:
-            if connection.command("SELECT", keyspace) != "OK":
+            if (user and connection.command("AUTH", user, PASSWORDS[user]) != "OK" or
+                    connection.command("SELECT", keyspace) != "OK"):
                 return None
             for line in [("MULTI",), *queued] if queued else []:
                 connection.ok(*line)
-            reply = connection.command("Q.WITH", "REQID", request_id, *words)
+            reply = connection.command(*(("Q.WITH", "REQID", request_id) if request_id else ()),
+                                       *words)
         return not (isinstance(reply, Error) and str(reply).startswith(PASSING)) and [reply]
     return wait_until(attempt, 60, f"{words} is served")[0]
 
@@ -122,6 +126,61 @@ def divided():
     equal(command(3, delete_id, "DEL", *reversed(keys), keyspace=1), len(keys))
     expect_reused(command(4, set_id, "DEL", *keys, keyspace=1))
     equal(command(1, new_id(), "DEL", *keys, keyspace=1), 0)
+
+
+@case("a user neither sees nor cancels nor repeats another's write with the same id")
+def users():
+    before = new_id()
+    equal(command(1, before, "INCR", "before-users"), 1)
+    for user in PASSWORDS:
+        equal(command(1, None, "ACL", "SETUSER", user, "on", "nopass", "~*", "+@all"), "OK")
+    equal(command(2, before, "INCR", "before-users", user="ann"), 1)
+
+    request_id = new_id().ljust(54, "x")  # The longest name.
+    equal(command(1, request_id, "INCRBY", "{u}ann", 7, user="ann"), 7)
+    equal(command(2, None, "Q.OUTCOME", "{u}bob", request_id, user="bob"), ["never", None])
+    equal(command(3, None, "Q.OUTCOME", "{u}ann", request_id, user="ann"), ["done", 7])
+    request_id = new_id()
+    equal(command(1, None, "Q.OUTCOME", "{u}bob", request_id, user="bob"), ["never", None])
+    equal(command(2, request_id, "INCR", "{u}ann", user="ann"), 8)
+    contains(str(command(3, request_id, "INCR", "{u}bob", user="bob")), "WITHDRAWN")
+
+    request_id = new_id()
+    for user, number in (("ann", 1), ("bob", 2)) * 2:
+        login = {"Authorization": b"Basic " + base64.b64encode(f"{user}:any".encode()), **BYTES}
+        equal(http(1, request_id, "POST", "/web?increment=1", None, login)[2]["number"], number)
+        equal(command(2, request_id, "INCRBY", "web", 1, user=user), number)
+
+
+@case("each user's retry gets its own reply, across shards, a reshard and a new password")
+def users_retry():
+    keys = [f"u{i}" for i in range(12)]
+    script = ("for _, key in ipairs(KEYS) do redis.call('incr', key) end "
+              "return redis.call('get', KEYS[1])")
+    one, many, delete, piped = (new_id() for _ in range(4))
+
+    def send_all(node):
+        for number, user in enumerate(PASSWORDS, 1):
+            equal(command(node, one, "INCR", "one", user=user), number)
+            equal(command(node, many, "EVAL", script, len(keys), *keys, user=user), b"%d" % number)
+            equal(command(node, delete, "DEL", *(f"d{key}" for key in keys), user=user),
+                  len(keys) if number == 1 else 0)
+            with Resp(cluster.resp(node), 30) as connection:
+                connection.ok("AUTH", user, PASSWORDS[user])
+                connection.send(b"".join(encode("Q.WITH", "REQID", f"{piped}_{key}", "INCR",
+                                                f"p{key}") for key in keys))
+                equal([connection.read() for _ in keys], [number] * len(keys))
+
+    equal(command(1, None, "MSET", *(word for key in keys for word in (f"d{key}", 1))), "OK")
+    send_all(1)
+    send_all(2)
+    code, _, errors = run([QUORATE, "reshard", "default", "--shards", 3, "--http",
+                           f"127.0.0.1:{cluster.http(1)}"], 120)
+    equal(code, 0, errors)
+    PASSWORDS["bob"] = "rotated"
+    equal(command(1, None, "ACL", "SETUSER", "bob", "resetpass", ">rotated"), "OK")
+    send_all(3)
+    equal(value_of(keys[-1]), b"2")
 
 
 if __name__ == "__main__":

@@ -5,6 +5,7 @@
 #include "base/prng.h"
 #include "db/reply.h"
 #include "db/request.h"
+#include "db/text/request_id.h"
 #include "harness/test.h"
 
 #include <string.h>
@@ -275,14 +276,15 @@ TEST(a_request_may_have_its_limit_of_arguments_and_not_one_more)
 
 TEST(an_id_longer_than_its_limit_is_refused)
 {
-    char id[REQUEST_ID_SIZE_MAX + 1];
+    char id[REQUEST_ID_OWNED_SIZE_MAX + 1];
     memset(id, '1', sizeof id);
-    struct request request = {.op = OP_DBSIZE, .request_id = bytes_of(id, REQUEST_ID_SIZE_MAX)};
+    struct request request = {.op = OP_DBSIZE,
+                              .request_id = bytes_of(id, REQUEST_ID_OWNED_SIZE_MAX)};
     uint8_t memory[128] = {0};
     const size_t size = encoded(&request, memory, sizeof memory);
     struct request back;
     EXPECT(request_decode(bytes_of(memory, size), &back, args_out) == Q_OK);
-    EXPECT(back.request_id.size == REQUEST_ID_SIZE_MAX);
+    EXPECT(back.request_id.size == REQUEST_ID_OWNED_SIZE_MAX);
     memmove(memory + 6, memory + 5, size - 5);
     memory[4]++;
     memory[5] = '1';

@@ -4,6 +4,7 @@
 #include "base/cursor.h"
 #include "base/hash.h"
 #include "base/limits.h"
+#include "db/text/request_id.h"
 
 #define COUNT_SIZE       2
 #define INDEX_ENTRY_SIZE 4
@@ -40,7 +41,7 @@ static bool is_well_formed(struct bytes index, struct bytes records)
             return false;
         }
         const size_t name_size = records.data[start + 2];
-        if (name_size > REQUEST_ID_SIZE_MAX || end < start + RECORD_HEAD_SIZE + name_size) {
+        if (name_size > REQUEST_ID_OWNED_SIZE_MAX || end < start + RECORD_HEAD_SIZE + name_size) {
             return false;
         }
         start = end;
@@ -121,7 +122,7 @@ bool id_page_find(const struct id_page *page,
 
 bool id_page_add(struct id_page *page, const struct id_record *record)
 {
-    Q_CHECK(record->name.size <= REQUEST_ID_SIZE_MAX);
+    Q_CHECK(record->name.size <= REQUEST_ID_OWNED_SIZE_MAX);
     const size_t size = RECORD_HEAD_SIZE + record->name.size + record->contents.size;
     const size_t end = buf_size(&page->records) + size;
     if (end > ID_PAGE_RECORDS_SIZE_MAX) {

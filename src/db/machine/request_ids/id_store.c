@@ -7,6 +7,7 @@
 #include "core/cluster/slot.h"
 #include "db/machine/machine_private.h"
 #include "db/machine/request_ids/id_page.h"
+#include "db/text/request_id.h"
 
 #define STATE_ROW     "id pages"
 #define ID_DIGITS_MAX 15
@@ -20,6 +21,9 @@
 /* The most ids that one entry unpacks or skips, except that it finishes the page that it has
  * begun. */
 #define UNPACK_MAX 1024
+/* Replaces REQUEST_ID_OWNER_MARK in the name of an id that another user had first. A reshard thus
+ * copies such a row like any other, and in any order. */
+#define SECOND_OWNER_MARK '+'
 
 /* The page of time t is at t % OPEN_PAGES. */
 struct open_id_page {
@@ -194,7 +198,7 @@ void id_store_close_pages(struct machine *machine)
 
 /* ---- finding and adding ---- */
 
-int id_store_find(struct machine *machine, const struct id_key *key, struct value *out_value)
+static int find_named(struct machine *machine, const struct id_key *key, struct value *out_value)
 {
     *out_value = (struct value){0};
     int err = load_id_store(machine);
@@ -277,10 +281,10 @@ static bool is_giving_slots(const struct machine *machine)
            (machine->ownership.frozen > 0 && machine->ownership.passed < SLOT_COUNT);
 }
 
-int id_store_add(struct machine *machine,
-                 const struct id_key *key,
-                 struct bytes contents,
-                 bool may_pack)
+static int add_named(struct machine *machine,
+                     const struct id_key *key,
+                     struct bytes contents,
+                     bool may_pack)
 {
     Q_CHECK(machine->ids.is_loaded);
     if (may_pack && contents.size <= PACKED_CONTENTS_MAX && fits_a_page(key) &&
@@ -293,6 +297,84 @@ int id_store_add(struct machine *machine,
     }
     add_row(machine, key, contents);
     return Q_OK;
+}
+
+/* ---- owners ----
+ *
+ * The first user of an id gets the name that the client gave it, and the contents begin with the
+ * owner. Later users get names of their own. So an id without an owner, which an earlier release
+ * has stored or a node at cluster version 7 sends, matches the same id with one, in both orders. */
+
+/* A trial run stores nothing. It gets its user's rows from the shards, and gives them back. */
+static struct bytes owner_of(const struct machine *machine, const struct id_key *key)
+{
+    return request_id_owner(machine->engine->trial == NULL ? key->name : bytes_of(NULL, 0));
+}
+
+static struct id_key first_key(const struct id_key *key, struct bytes owner)
+{
+    struct id_key first = *key;
+    first.id.size -= owner.size;
+    first.name.size -= owner.size;
+    return first;
+}
+
+static struct id_key second_key(const struct id_key *key, uint8_t room[REQUEST_ID_OWNED_SIZE_MAX])
+{
+    Q_CHECK(key->id.size <= REQUEST_ID_OWNED_SIZE_MAX);
+    memcpy(room, key->id.data, key->id.size);
+    room[key->id.size - REQUEST_ID_OWNER_SIZE] = SECOND_OWNER_MARK;
+    return id_key_of(key->slot, bytes_of(room, key->id.size));
+}
+
+int id_store_find(struct machine *machine, const struct id_key *key, struct value *out_value)
+{
+    const struct bytes owner = owner_of(machine, key);
+    const struct id_key first = first_key(key, owner);
+    const int err = find_named(machine, &first, out_value);
+    struct reader r = reader_of(out_value->contents);
+    const struct bytes stored = read_bytes(&r, REQUEST_ID_OWNER_SIZE);
+    if (err != Q_OK || r.failed || stored.data[0] != REQUEST_ID_OWNER_MARK) {
+        return err;
+    }
+    if (owner.size == 0 || bytes_equal(owner, stored)) {
+        out_value->contents = read_bytes(&r, reader_left(&r));
+        return Q_OK;
+    }
+    value_release(machine, out_value);
+    uint8_t room[REQUEST_ID_OWNED_SIZE_MAX];
+    const struct id_key second = second_key(key, room);
+    return find_named(machine, &second, out_value);
+}
+
+int id_store_add(struct machine *machine,
+                 const struct id_key *key,
+                 struct bytes contents,
+                 bool may_pack)
+{
+    const struct bytes owner = owner_of(machine, key);
+    if (owner.size == 0) {
+        return add_named(machine, key, contents, may_pack);
+    }
+    const struct id_key first = first_key(key, owner);
+    struct value there;
+    int err = find_named(machine, &first, &there);
+    const bool is_taken = there.exists;
+    value_release(machine, &there);
+    if (err != Q_OK) {
+        return err;
+    }
+    if (is_taken) {
+        uint8_t room[REQUEST_ID_OWNED_SIZE_MAX];
+        const struct id_key second = second_key(key, room);
+        return add_named(machine, &second, contents, may_pack);
+    }
+    struct buf owned = {0};
+    buf_append(&owned, owner);
+    buf_append(&owned, contents);
+    err = add_named(machine, &first, buf_bytes(&owned), may_pack);
+    buf_deinit(&owned);
+    return err;
 }
 
 /* ---- forgetting and unpacking ---- */

@@ -7,6 +7,8 @@
  * If an id's first request had a fingerprint (db/fingerprint.h), a request with the same id and
  * another fingerprint is refused. If either has none, the first reply is returned, as in release
  * 0.1.0.
+ *
+ * Each user has its own ids (db/text/request_id.h). Only id_store.c tells them apart.
  */
 #include "base/check.h"
 #include "base/err.h"
@@ -299,7 +301,7 @@ int ids_take(struct machine *machine, struct bytes row_key, struct bytes reply)
     const uint16_t slot = (uint16_t)(row_key.data[5] << 8 | row_key.data[6]);
     const struct id_key key =
         id_key_of(slot, bytes_of(row_key.data + prefix, row_key.size - prefix));
-    if (key.name.size == 0) {
+    if (key.name.size == 0 || key.id.size > REQUEST_ID_OWNED_SIZE_MAX) {
         return Q_EPROTO;
     }
     struct value there;

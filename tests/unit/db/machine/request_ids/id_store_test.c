@@ -1,6 +1,7 @@
 /* db/machine/request_ids/id_store and id_page: request ids in pages and in rows. */
 #include "base/prng.h"
 #include "db/machine/request_ids/id_page.h"
+#include "db/text/request_id.h"
 #include "unit/db/bench.h"
 
 #include <stdio.h>
@@ -167,5 +168,43 @@ TEST(a_page_reads_back_as_written_and_no_part_of_one_is_accepted)
         }
         id_page_deinit(&page);
         buf_deinit(&stored);
+    }
+}
+
+/* As count, for one id and key. Without a user, it is the request of a node at version 7. */
+static int64_t count_as(struct bench *bench, uint64_t ms, const char *user, uint32_t flags)
+{
+    char id[ID_SIZE];
+    uint8_t room[REQUEST_ID_OWNED_SIZE_MAX];
+    (void)snprintf(id, sizeof id, "%llu-same", (unsigned long long)ms);
+    const struct request request = {.op = OP_INCRBY,
+                                    .a = 1,
+                                    .flags = flags,
+                                    .request_id =
+                                        user != NULL ? request_id_own(T(id), user, room) : T(id),
+                                    .fingerprint = 1,
+                                    ARGS(T("key"))};
+    const struct reply_item reply = apply(bench, &request);
+    return reply.kind == REPLY_INTEGER ? reply.integer : -1;
+}
+
+TEST(users_have_their_own_ids_and_an_id_without_a_user_matches_in_both_orders)
+{
+    for (int round = 0; round < 4; round++) {
+        const uint32_t flags = round % 2 == 0 ? REQUEST_PACK_ID : 0;
+        const bool is_old_first = round >= 2;
+        struct bench bench;
+        bench_open(&bench);
+        const uint64_t ms = bench.ms;
+        EXPECT(count_as(&bench, ms, is_old_first ? NULL : "ann", flags) == 1);
+        for (int attempt = 0; attempt < 2; attempt++) {
+            EXPECT(count_as(&bench, ms, "bob", flags) == (is_old_first ? 1 : 2));
+            EXPECT(count_as(&bench, ms, "cy", flags) == (is_old_first ? 1 : 3));
+            EXPECT(count_as(&bench, ms, "ann", flags) == 1);
+            EXPECT(count_as(&bench, ms, NULL, flags) == 1);
+            EXPECT(stored_rows(&bench) == (is_old_first || flags != 0 ? 1 : 3));
+            restart(&bench);
+        }
+        bench_close(&bench);
     }
 }
