@@ -170,8 +170,13 @@ static void end_message(void *context, node_id to)
     buf_added(&line->out, FRAME_HEADER_SIZE + body.size);
 }
 
-static bool may_bring_map(struct bytes body)
+static bool is_lost(const struct guarded_host *host, struct bytes body)
 {
+    if (!host->misses_maps && host->deaf_from == 0) {
+        return false;
+    }
+    const struct raft *root = node_raft(host->front.node->groups, CLUSTER_GROUP_ROOT);
+    const bool is_deaf = host->deaf_from != 0 && root->log.last_index >= host->deaf_from;
     struct reader r = reader_of(body);
     struct peer_header header;
     peer_header_read(&r, &header);
@@ -179,7 +184,8 @@ static bool may_bring_map(struct bytes body)
     struct bytes message;
     while ((header.type == PEER_RAFT || header.type == PEER_RAFT_BATCH) &&
            peer_raft_next(&r, header.type, &group, &message)) {
-        if (group == CLUSTER_GROUP_ROOT && raft_message_entry_count(message) > 0) {
+        if (group == CLUSTER_GROUP_ROOT &&
+            (is_deaf || (host->misses_maps && raft_message_entry_count(message) > 0))) {
             return true;
         }
     }
@@ -202,7 +208,7 @@ static void take_as_acceptor(struct guarded_host *host,
         greeting_ask(&line->back);
     }
     if ((is_trusted || (frame->cluster_id == 0 && guard->is_public(frame->body, true))) &&
-        frame_is_for(frame, id_of(host)) && !(host->misses_maps && may_bring_map(frame->body))) {
+        frame_is_for(frame, id_of(host)) && !is_lost(host, frame->body)) {
         node_receive(host->front.node, frame->from, frame->cluster_id, frame->body);
     }
 }
@@ -486,6 +492,7 @@ void guarded_heal(struct guarded_net *net)
 {
     for (node_id a = 1; a <= GUARDED_HOSTS_MAX; a++) {
         net->hosts[a].misses_maps = false;
+        net->hosts[a].deaf_from = 0;
         net->testnet.places[a].paused_until_ms = 0;
         for (node_id b = 1; b < a; b++) {
             testnet_cut(&net->testnet, a, b, false);

@@ -46,6 +46,9 @@ struct guarded_host {
     node_id place;
     node_id contact;  /* That of --join; NODE_NONE = the node is a founder. */
     bool misses_maps; /* Messages that could bring it a newer map are lost. */
+    /* It gets the entries of group 0 up to this index, and then no message of that group, so it
+     * never learns that the last is committed. Nor does it get a map. 0 = it gets everything. */
+    raft_index deaf_from;
 };
 
 struct guarded_net {

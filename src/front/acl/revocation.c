@@ -5,22 +5,24 @@ static void on_read(struct node_request *request, struct bytes reply)
     (void)reply;
     struct revocation_read *read = request->owner;
     read->is_running = false;
-    if (request->error == ERROR_NONE) {
-        read->group = 0;
-    }
+    read->is_used = request->error != ERROR_NONE;
 }
 
-/* Returns the next Raft shard that has got no read, or 0. Shards are sorted by group. */
-static group_id take_group(struct revocation *revocation, const struct cluster_map *map)
+/* Gives the read the next Raft group that has got none, if any. Shards are sorted by group. */
+static void take_group(struct revocation *revocation,
+                       const struct cluster_map *map,
+                       struct revocation_read *read)
 {
-    for (size_t i = 0; i < map->shard_count; i++) {
-        const struct cluster_shard *shard = &map->shards[i];
-        if (shard->group > revocation->last_group && !cluster_shard_is_leaderless(map, shard)) {
-            revocation->last_group = shard->group;
-            return shard->group;
-        }
+    read->group = CLUSTER_GROUP_ROOT;
+    read->is_used = revocation->next_group == CLUSTER_GROUP_ROOT;
+    for (size_t i = 0; i < map->shard_count && !read->is_used; i++) {
+        read->group = map->shards[i].group;
+        read->is_used = read->group >= revocation->next_group &&
+                        !cluster_shard_is_leaderless(map, &map->shards[i]);
     }
-    return 0;
+    if (read->is_used) {
+        revocation->next_group = read->group + 1;
+    }
 }
 
 static void start_read(struct revocation_read *read, struct node *node)
@@ -36,22 +38,26 @@ static void start_read(struct revocation_read *read, struct node *node)
     router_submit(node->router, &read->request);
 }
 
-group_id revocation_advance(struct revocation *revocation, struct node *node)
+bool revocation_advance(struct revocation *revocation, struct node *node, group_id *out_waiting)
 {
     const struct cluster_map *map = node_map(node->ctx);
-    group_id waiting = 0;
+    bool is_confirmed = true;
     for (size_t i = 0; i < REVOCATION_READS_MAX; i++) {
         struct revocation_read *read = &revocation->reads[i];
-        if (!read->is_running &&
-            (read->group == 0 || cluster_map_shard(map, read->group) == NULL)) {
-            read->group = take_group(revocation, map);
+        const bool is_gone =
+            read->group != CLUSTER_GROUP_ROOT && cluster_map_shard(map, read->group) == NULL;
+        if (!read->is_running && (!read->is_used || is_gone)) {
+            take_group(revocation, map, read);
         }
-        waiting = waiting != 0 ? waiting : read->group;
-        if (!read->is_running && read->group != 0) {
+        if (read->is_used && is_confirmed) {
+            *out_waiting = read->group;
+            is_confirmed = false;
+        }
+        if (!read->is_running && read->is_used) {
             start_read(read, node);
         }
     }
-    return waiting;
+    return is_confirmed;
 }
 
 void revocation_cancel(struct revocation *revocation, struct node *node)

@@ -390,7 +390,7 @@ static void advance_committed(struct user_change *change)
 }
 
 /* Whether no node can serve Raft writes or linearizable reads with the old rights. If one may, gets
- * the shard that is waited for, or 0. */
+ * the group that is waited for. */
 static bool is_enforced(struct user_change *change, bool has_map, group_id *out_waiting)
 {
     struct node *node = change->directory->front->node;
@@ -404,8 +404,7 @@ static bool is_enforced(struct user_change *change, bool has_map, group_id *out_
     if (!has_map || waited_ms < SILENT_WAIT_MS) {
         return false;
     }
-    *out_waiting = revocation_advance(&change->revocation, node);
-    return *out_waiting == 0;
+    return revocation_advance(&change->revocation, node, out_waiting);
 }
 
 static void end_unconfirmed(struct user_change *change, group_id waiting)

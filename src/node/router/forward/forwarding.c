@@ -121,7 +121,8 @@ static bool has_outdated_users(const struct router *router,
                                uint64_t map_version)
 {
     return map_version < router->ctx->view.map->users_changed &&
-           (group != CLUSTER_GROUP_ROOT || request->op == OP_MAP_CHANGE) &&
+           (group != CLUSTER_GROUP_ROOT ||
+            (op_writes(request->op) && request->op != OP_MAP_FOUND)) &&
            !op_has(request->op, COMMAND_OF_REPLICA) && !group_is_leaderless(router->groups, group);
 }
 

@@ -237,7 +237,8 @@ bool keyspace_admits(struct router *router, struct node_request *request)
 {
     const enum op op = request->request.op;
     if (op == OP_NOTHING) {
-        return router->ctx->view.map->shard_count > 0 || answer_nothing(router->ctx, request);
+        return router->ctx->view.map->shard_count > 0 || request->request.b != 0 ||
+               answer_nothing(router->ctx, request);
     }
     const struct cluster_keyspace *keyspace = node_keyspace(router->ctx, request->request.keyspace);
     if (keyspace == NULL) {
@@ -270,6 +271,9 @@ bool keyspace_admits(struct router *router, struct node_request *request)
 
 group_id keyspace_group_of(const struct node_context *ctx, const struct request *request)
 {
+    if (request->op == OP_NOTHING && request->b != 0) {
+        return CLUSTER_GROUP_ROOT; /* It confirms a change of users (front/acl/revocation.h). */
+    }
     if (request->op == OP_NOTHING) {
         Q_CHECK(ctx->view.map->shard_count > 0);
         return ctx->view.map->shards[0].group;

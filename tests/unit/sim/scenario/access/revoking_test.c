@@ -18,3 +18,15 @@ TEST(no_stale_node_serves_a_user_who_has_lost_its_rights)
         EXPECT(!violation.found);
     }
 }
+
+/* In these seeds, group 0's new leader has logged the change but not applied it. */
+TEST(a_new_leader_of_the_map_takes_no_write_with_the_old_rights)
+{
+    static const uint64_t SEEDS[] = {15, 40};
+    log_configure(LOG_OFF, false);
+    for (size_t i = 0; i < sizeof SEEDS / sizeof *SEEDS; i++) {
+        struct violation violation = {0};
+        revoking_run(SEEDS[i], &violation);
+        EXPECT(!violation.found);
+    }
+}
