@@ -252,6 +252,10 @@ class Reader:
         note(f"{len(self.load.acknowledged)} acknowledged writes, {len(self.in_backup)} before the "
              f"backup, none lost; clients changed nodes {self.load.failures} times")
 
+    def verify_loading(self):
+        with self.load.connect("db4", "admin", 0) as connection:
+            contains(str(connection.command("GET", "x")), "LOADING", "before the restore")
+
     def verify_restored_cluster(self):
         (self.load.files / "shop.password").write_text(self.old_password)  # That of the backup.
         self.load.verify(self.in_backup, "db4")
@@ -260,6 +264,8 @@ class Reader:
         for heading, blocks in sections():
             self.before.pop(heading, lambda: None)()
             for block in blocks:
+                if heading == "Restore the whole cluster" and block.startswith("quorate restore"):
+                    self.verify_loading()
                 self.shell.follow(block)
                 if self.load.acknowledged and not self.load.stopping.is_set():
                     self.load.wait_for_progress()
