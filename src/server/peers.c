@@ -367,10 +367,12 @@ static void share_with_cells(void *context, const struct frame *frame)
 
 int server_open_peers(struct server *server, char *error, size_t error_size)
 {
+    const struct tls_policy *tls = certificates_for_peers(&server->certificates);
     const struct gate_host host = {.context = server,
                                    .front = &server->front,
                                    .options = &server->config.node,
                                    .files = server->files,
+                                   .demands_tls = tls != NULL && !tls->allows_plain,
                                    .draw = draw_secret,
                                    .find_link = find_gate_link,
                                    .greet = greet,

@@ -33,6 +33,14 @@ uint64_t node_former_cluster(const struct control *control)
     return 0;
 }
 
+node_id node_absent_member(struct control *control, uint64_t since_ms, bool pings)
+{
+    (void)control;
+    (void)since_ms;
+    (void)pings;
+    return NODE_NONE;
+}
+
 bool node_is_outside(const struct control *control)
 {
     (void)control;

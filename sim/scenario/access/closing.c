@@ -178,6 +178,18 @@ static void expect_service(struct guarded_host *host)
     guarded_insist(host, &host->clients[0], "SET key value");
 }
 
+/* Without TLS, the absent member's address would be offered the secret. It must be started. */
+static void expect_refusal(struct scenario *scenario, struct guarded_host *host)
+{
+    struct guarded_net *net = &scenario->net;
+    if (guarded_ask(host, &host->clients[0], "ACL SETUSER default off") || is_closed(host)) {
+        violation_report(net->violation, CHECKER, "the cluster is closed while node %u is down",
+                         scenario->absent);
+    }
+    guarded_power_on(&net->hosts[scenario->absent]);
+    scenario->absent = NODE_NONE;
+}
+
 static void close_by_command(struct scenario *scenario)
 {
     struct guarded_net *net = &scenario->net;
@@ -191,6 +203,9 @@ static void close_by_command(struct scenario *scenario)
     if (absent != host->place) {
         scenario->absent = absent;
         power_off(scenario, absent);
+    }
+    if (absent != host->place && !net->has_tls) {
+        expect_refusal(scenario, host);
     }
     if (!net->violation->found) {
         guarded_send(host, &host->clients[0], "ACL SETUSER default off");
@@ -271,6 +286,7 @@ void closing_run(uint64_t seed, struct violation *violation)
     struct guarded_net *net = &scenario->net;
     guarded_net_init(net, seed ^ UINT64_C(0x434C4F53494E4702), violation, CHECKER);
     net->after_turn = check_host;
+    net->has_tls = seed % 2 == 0;
     const bool has_file = prng_chance(&net->prng, 1, 2);
     for (node_id id = 1; id <= net->founder_count; id++) {
         net->hosts[id].password = has_file ? PASSWORD : NULL;

@@ -4,7 +4,7 @@
  * - No closed node trusts the stranger, except for GATE_AGREE_MS if it has been open before.
  * - No closed node has the stranger's secret.
  * - A node without the password gets no map until it is invited.
- * - The others serve while one member is down.
+ * - Without TLS, closing is refused while a member is down. With TLS, the others then serve.
  * - After the faults, all members have stored the same settled secret, and serve. */
 #ifndef Q_SIM_SCENARIO_ACCESS_CLOSING_H
 #define Q_SIM_SCENARIO_ACCESS_CLOSING_H

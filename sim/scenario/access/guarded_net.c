@@ -452,6 +452,7 @@ void guarded_power_on(struct guarded_host *host)
                                         .front = &host->front,
                                         .options = &host->options,
                                         .files = place_of(host)->files,
+                                        .demands_tls = net->has_tls,
                                         .draw = draw,
                                         .find_link = find_link,
                                         .greet = greet,

@@ -60,6 +60,7 @@ struct guarded_net {
     void (*after_turn)(struct guarded_host *host);
     uint64_t delay_ms; /* The mean time that frames take. */
     node_id founder_count;
+    bool has_tls; /* The gates take the connections for authenticated. */
     struct guarded_host hosts[GUARDED_HOSTS_MAX + 1];
 };
 

@@ -20,6 +20,12 @@ bool cluster_node_is_lost(const struct cluster_node *node)
     return node != NULL && node->nonce == cluster_lost_nonce(node->id);
 }
 
+bool cluster_node_has_directory(const struct cluster_node *node)
+{
+    return node != NULL && node->nonce != cluster_vacant_nonce(node->id) &&
+           !cluster_node_is_lost(node);
+}
+
 node_id cluster_node_left_with(const struct cluster_map *map, uint64_t nonce)
 {
     for (size_t i = 0; i < map->gone_count; i++) {

@@ -35,6 +35,8 @@ static inline uint64_t cluster_epoch_term(const struct cluster_map *map)
 uint64_t cluster_lost_nonce(node_id id);
 /* False for NULL. */
 bool cluster_node_is_lost(const struct cluster_node *node);
+/* False for a seat that was never taken, or whose directory is known to be lost; also for NULL. */
+bool cluster_node_has_directory(const struct cluster_node *node);
 /* The former member whose directory had that nonce; NODE_NONE if the map remembers none. */
 node_id cluster_node_left_with(const struct cluster_map *map, uint64_t nonce);
 

@@ -264,6 +264,7 @@ void directory_turn(struct directory *directory)
         directory->anonymous = NULL;
         initial_admin_turn(directory->initial, map);
     } else if (is_outdated && map != NULL) {
+        directory->awaits_members = false;
         follow_map(directory, map);
     }
     if (!had_map) {

@@ -50,6 +50,10 @@ struct directory {
     /* Sessions that have not logged in are unrestricted, whatever the map says. */
     bool is_open_to_all;
     bool has_token; /* The users come from the replica manager's token, which `initial` hashes. */
+    /* The gate sets these two (closing.h). Peers may be dialled without TLS; `initial` must not
+     * close the running cluster before all members are up. */
+    bool has_plain_peers;
+    bool awaits_members;
 
     /* login.c */
     struct list attempts_hashing; /* At most one for each user. */

@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
+#include "front/acl/closing.h"
 #include "front/acl/directory.h"
 #include "node/router/map/map_change.h"
 
@@ -21,6 +22,7 @@ struct initial_admin {
     bool proposes_admin;
     uint64_t made_for;
     uint64_t retry_at_ms;
+    struct closing_check closing;
     uint8_t password[PASSWORD_SIZE_MAX];
 };
 
@@ -104,6 +106,18 @@ static void propose(struct initial_admin *initial, const struct cluster_map *map
     router_change_map(initial->directory->front->node->router, &initial->proposal, &command, 0);
 }
 
+static void await_members(struct initial_admin *initial)
+{
+    char why[CLOSING_WHY_SIZE];
+    const int err = closing_check(&initial->closing, initial->directory, why);
+    initial->directory->awaits_members = err != Q_OK;
+    if (err == Q_EUNAVAILABLE) {
+        log_event(LOG_WARN, "admin_refused",
+                  "reason=\"%s. Until then the cluster stays open, and this node serves nobody\"",
+                  why);
+    }
+}
+
 struct initial_admin *initial_admin_new(struct directory *directory, struct bytes password)
 {
     Q_CHECK(password.size > 0 && password.size <= PASSWORD_SIZE_MAX);
@@ -139,8 +153,12 @@ void initial_admin_turn(struct initial_admin *initial, const struct cluster_map 
     if (!initial->has_begun_hash) {
         initial->has_begun_hash = true;
         hasher->start(hasher->context, &initial->job);
+        return; /* The gate is made after this first turn, and may set `awaits_members`. */
     }
-    if (map == NULL || initial->is_proposing ||
+    if (map != NULL && initial->directory->awaits_members) {
+        await_members(initial);
+    }
+    if (map == NULL || initial->is_proposing || initial->directory->awaits_members ||
         (map->user_count > 0 && initial->admin.record.password_count == 0)) {
         return;
     }

@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "front/acl/certificate_login.h"
+#include "front/acl/closing.h"
 #include "front/acl/revocation.h"
 #include "front/acl/rules.h"
 #include "front/acl/selectors.h"
@@ -21,6 +22,7 @@
 enum stage {
     STAGE_DECIDING,
     STAGE_HASHING,
+    STAGE_CLOSING, /* It would close the cluster, and waits for all members. */
     STAGE_PROPOSED,
     STAGE_STALE,    /* The proposal was stale; waits for the newer users. */
     STAGE_COMMITTED /* Waits until the nodes have the change. */
@@ -61,6 +63,7 @@ struct user_change {
     uint64_t made_for;
     uint64_t until_ms;    /* Deadline of the wait for a map. */
     uint64_t asked_at_ms; /* When the other nodes were last asked for their maps' versions. */
+    struct closing_check closing;
     struct revocation revocation;
 };
 
@@ -174,6 +177,29 @@ static bool may_have_certificates(struct user_change *change, const struct clust
     return rival == NULL;
 }
 
+/* Returns false if the change would close the cluster while a member is down. It then waits, or has
+ * ended. */
+static bool may_close(struct user_change *change, const struct cluster_user *record)
+{
+    const struct directory *directory = change->directory;
+    if (strcmp(record->name, USER_DEFAULT) != 0 || directory->initial != NULL) {
+        return true;
+    }
+    struct user changed;
+    user_init(&changed, record);
+    if (!closing_leaves_open(directory_find(directory, bytes_of_text(USER_DEFAULT))) ||
+        closing_leaves_open(&changed)) {
+        return true;
+    }
+    char why[CLOSING_WHY_SIZE];
+    const int err = closing_check(&change->closing, directory, why);
+    change->stage = STAGE_CLOSING;
+    if (err == Q_EUNAVAILABLE) {
+        end_change(change, Q_EINVAL, why);
+    }
+    return err == Q_OK;
+}
+
 static void propose(struct user_change *change, const struct cluster_user *record)
 {
     struct node *node = change->directory->front->node;
@@ -196,6 +222,9 @@ static void propose(struct user_change *change, const struct cluster_user *recor
         node_ask_silent(node->control);
         end_change(change, Q_EUNAVAILABLE,
                    "a majority of the voters of the cluster map is not heard of; nothing was done");
+        return;
+    }
+    if (!may_close(change, record)) {
         return;
     }
     const struct cluster_command command = {.kind = change->deletes ? CLUSTER_COMMAND_DELETE_USER
@@ -576,6 +605,8 @@ void user_changes_turn(struct directory *directory)
         link = link->next;
         if (change->stage == STAGE_STALE || change->stage == STAGE_COMMITTED) {
             advance_change(change);
+        } else if (change->stage == STAGE_CLOSING) {
+            decide_change(change);
         }
     }
 }

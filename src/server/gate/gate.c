@@ -4,6 +4,7 @@
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "core/cluster/epoch.h"
+#include "front/acl/closing.h"
 #include "front/acl/initial_admin.h"
 #include "node/control/membership/join/invite.h"
 #include "node/control/membership/join/joining.h"
@@ -67,16 +68,8 @@ static bool is_closed_now(const struct gate *gate)
         return false;
     }
     const struct user *anybody = directory_find(directory, bytes_of_text(USER_DEFAULT));
-    return directory->initial != NULL ||
-           (anybody != NULL &&
-            !(user_is_anybody(&anybody->record) && user_can_change_users(anybody, false)));
-}
-
-/* False for a seat that was never taken, or whose directory is known to be lost. */
-static bool has_directory(const struct cluster_node *member)
-{
-    return member != NULL && member->nonce != cluster_vacant_nonce(member->id) &&
-           !cluster_node_is_lost(member);
+    return (directory->initial != NULL && !directory->awaits_members) ||
+           (anybody != NULL && !closing_leaves_open(anybody));
 }
 
 /* ---- the secret ---- */
@@ -214,8 +207,9 @@ static void greet(void *context, node_id peer, struct greeting *greeting, struct
     if (sender.header.from != NODE_NONE && peer < LINK_NONMEMBER_FIRST) {
         sender.header.to = peer;
         const struct cluster_map *map = map_of(gate);
-        sender.flags |=
-            map != NULL && has_directory(cluster_map_node(map, peer)) ? GREETING_SEAT : 0;
+        sender.flags |= map != NULL && cluster_node_has_directory(cluster_map_node(map, peer))
+                            ? GREETING_SEAT
+                            : 0;
     } else if (is_contact(gate, address_of(gate, peer))) {
         sender.flags |= GREETING_ALIAS;
     }
@@ -489,7 +483,7 @@ static node_id find_lacking_member(const struct gate *gate)
     for (size_t i = 0; i < map->node_count; i++) {
         const node_id id = map->nodes[i].id;
         const struct gate_link link = find_link(gate, id);
-        if (id == node_self(node_of(gate)->ctx) || !has_directory(&map->nodes[i]) ||
+        if (id == node_self(node_of(gate)->ctx) || !cluster_node_has_directory(&map->nodes[i]) ||
             link.is_local) {
             continue;
         }
@@ -601,7 +595,8 @@ static void follow_map(struct gate *gate, uint64_t now_ms)
     gate->has_map = map != NULL;
     gate->is_provisional |= map == NULL;
     gate->is_closed = is_closed;
-    gate->was_open = map != NULL && (gate->was_open || !is_closed);
+    gate->was_open =
+        map != NULL && (gate->was_open || !(is_closed || gate->login.directory->awaits_members));
     if (!is_closed && is_settled_here(gate) && gate->store_error == Q_OK) {
         keep_secret(gate, gate->secret.key, false);
     }
@@ -633,6 +628,12 @@ int gate_new(const struct gate_host *host, struct gate **out_gate, char *error, 
     gate->has_map = map_of(gate) != NULL;
     gate->secret.is_settled = secret.is_settled && gate->has_map;
     gate->must_share = true;
+    struct directory *directory = host->front->directory;
+    directory->has_plain_peers = !host->demands_tls;
+    /* A member of an open cluster has been restarted with a password file. */
+    directory->awaits_members = initial != NULL && !directory->has_token && gate->has_map &&
+                                map_of(gate)->node_count > 1 && !gate->guard.has_secret &&
+                                !host->demands_tls && initial_admin_is_needed(map_of(gate));
     const uint64_t now_ms = directory_now_ms(host->front->directory);
     follow_map(gate, now_ms);
     follow_time(gate, now_ms);

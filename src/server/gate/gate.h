@@ -10,7 +10,7 @@
  * its owner has dialled, and counts only once it is proved on one that the receiver has dialled. It
  * is *settled* when all members have proved it, and is then neither offered nor replaced. Another
  * node gets it for the password of `admin` (peer_login.h), or because an administrator invites its
- * address.
+ * address. Without TLS, a cluster is closed only while all members are up (front/acl/closing.h).
  *
  * The gate has no sockets, clock or randomness of its own, so the simulator runs it.
  */
@@ -40,6 +40,7 @@ struct gate_host {
     struct front *front; /* Borrowed, like the next two. It has a node and users. */
     const struct node_options *options;
     struct files *files;
+    bool demands_tls; /* No peer is dialled without TLS. */
     struct secret (*draw)(void *context);
     struct gate_link (*find_link)(void *context, node_id peer);
     /* Calls the guard's `greet` for that link. */

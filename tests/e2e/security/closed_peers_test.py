@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 """Who becomes a peer of a closed cluster, and how the members get its secret."""
-# takes: 80 s
+# takes: 100 s
 import base64
 import contextlib
 import json
@@ -72,6 +72,16 @@ class Nodes(Serve):
             wait_until(lambda: client.command("ACL", "SETUSER", "admin", *rules) == "OK", WAIT_S,
                        "an administrator")
         self.must(node, "ACL", "SETUSER", "default", "off")
+
+    def close_without(self, absent):
+        """Closes the cluster, and replaces its secret while `absent` stays down."""
+        self.close()
+        self.wait_settled(self.founders)
+        for node in self.founders:
+            self.processes[node].kill()
+            (self.data_directory(node) / "secret").unlink()
+        for node in set(self.founders) - {absent}:
+            self.start(node)
 
     def tool(self, *words, node=1):
         return run([QUORATE, *words, "--url", f"http://127.0.0.1:{self.http(node)}"], env=ADMIN)
@@ -198,8 +208,7 @@ def closing():
     with Nodes(3) as nodes:
         nodes.found()
         expect(not (nodes.data_directory(1) / "secret").exists(), "an open cluster has a secret")
-        nodes.processes[3].kill()
-        nodes.close()
+        nodes.close_without(3)
         nodes.start(4, cluster=None, join=nodes.address(2))
         nodes.start(3, data_dir=nodes.data_directory(5))
         nodes.wait_for_log(1, "event=peer_secret_waits node=3")
@@ -239,12 +248,35 @@ def closing():
         nodes.expect_member(4)
 
 
+@case("without TLS, no command and no password file closes a cluster while a member is down")
+def refused_closing():
+    with Nodes(3) as nodes:
+        nodes.found()
+        nodes.processes[3].kill()
+        with socket.create_server(("127.0.0.1", nodes.peer(3))):  # A connection is no member.
+            with Resp(nodes.resp(1), WAIT_S) as client:
+                wait_until(lambda: client.command("ACL", "SETUSER", "admin", "on", f">{PASSWORD}",
+                                                  "~*", "+@all") == "OK", WAIT_S, "a user")
+                for rule in ("off", "-acl", f">{PASSWORD}"):
+                    contains(str(client.command("ACL", "SETUSER", "default", rule)),
+                             "node 3 is down", rule)
+            nodes.processes[2].stop()
+            nodes.start(2, admin_password_file=file_with(PASSWORD))
+            nodes.wait_for_log(2, "event=admin_refused .*node 3 is down")
+            with Resp(nodes.resp(2), WAIT_S) as client:
+                contains(str(client.command("GET", "card")), "NOAUTH")
+            for node in (1, 2):
+                expect(not (nodes.data_directory(node) / "secret").exists(), "it has a secret")
+        nodes.start(3)
+        nodes.wait_settled(nodes.founders)
+        nodes.expect_member(3)
+
+
 @case("while a member is down, the others demand the secret, which no address of a stranger gets")
 def unsettled():
     with Nodes(3) as nodes:
         nodes.found()
-        nodes.processes[1].kill()
-        nodes.close(2)
+        nodes.close_without(1)
         nodes.wait_for_log(2, "event=peer_secret_waits node=1")
         nodes.must(2, "SET", "card", "written-later")
 
@@ -253,7 +285,7 @@ def unsettled():
         nodes.start(4, cluster=None)
         nodes.wait_for_log(2, "event=peer_frame_refused .*has not proved")
         nodes.wait_for_log(4, "event=peer_not_admitted")
-        expect(not (nodes.data_directory(4) / "secret").exists(), "it has the secret")
+        expect(nodes.secret(4) != nodes.secret(2), "it has the secret")
         nodes.processes[4].kill()
         nodes.start(1)
         nodes.wait_settled(nodes.founders)

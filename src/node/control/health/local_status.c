@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/min_max.h"
 #include "base/os/heap.h"
+#include "core/cluster/epoch.h"
 #include "node/context/context.h"
 #include "node/control/health/private.h"
 #include "node/control/state.h"
@@ -21,6 +22,22 @@
 bool node_is_alive(const struct control *control, node_id id)
 {
     return peer_is_heard(control->links, id) && !reachability_cannot_connect(control, id);
+}
+
+node_id node_absent_member(struct control *control, uint64_t since_ms, bool pings)
+{
+    node_id absent = NODE_NONE;
+    for (size_t i = 0; i < links_peer_count(control->links); i++) {
+        const struct peer *peer = links_peer_at(control->links, i);
+        if ((!peer->connected || peer->heard_at_ms <= since_ms) &&
+            cluster_node_has_directory(cluster_map_node(control->ctx->view.map, peer->id))) {
+            absent = peer->id;
+            if (pings) {
+                liveness_probe(control->groups, peer->id);
+            }
+        }
+    }
+    return absent;
 }
 
 bool node_may_answer(const struct control *control, node_id id)

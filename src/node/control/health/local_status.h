@@ -18,6 +18,9 @@
 /* Whether the node has been heard recently, and this node can connect to it. Operators see
  * node_is_up instead, which also uses the other nodes' links. */
 bool node_is_alive(const struct control *control, node_id id);
+/* Returns a member with a data directory that is not connected, or has not been heard after
+ * `since_ms`, or NODE_NONE. With `pings`, it pings all of those. */
+node_id node_absent_member(struct control *control, uint64_t since_ms, bool pings);
 /* Whether the node is alive or at least connected. Two nodes that share no group may be silent for
  * long. */
 bool node_may_answer(const struct control *control, node_id id);

@@ -513,6 +513,7 @@ static void restart_with_password(const char *password)
     REQUIRE(bench->node.change == NULL && list_is_empty(&jobs));
     directory_free(bench->front.directory);
     (void)directory_new(&bench->front, &hasher, false, bytes_of_text(password));
+    directory_turn(bench->front.directory);
 }
 
 TEST(a_first_administrator_that_was_half_stored_is_completed_and_then_left_alone)
