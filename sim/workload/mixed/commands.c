@@ -276,7 +276,11 @@ static void step_auth(struct mixed_client *client)
 {
     if (one_in(client, 8)) {
         send_command(client, MIXED_WRONG_AUTH, 0, "AUTH app wrong");
-    } else if (one_in(client, 6)) {
+        return;
+    }
+    client->talk.has_sent_login = true;
+    client->repeatable = 0;
+    if (one_in(client, 6)) {
         send_command(client, MIXED_AUTH, 0, "AUTH default any");
     } else {
         send_command(client, MIXED_AUTH, 1, "AUTH app right");
@@ -330,6 +334,7 @@ static void step_unsubscribe(struct mixed_client *client)
 
 static void step_reset(struct mixed_client *client)
 {
+    client->repeatable = client->talk.has_sent_login ? 0 : client->repeatable;
     send_command(client, MIXED_RESET, 0, "RESET");
 }
 

@@ -30,6 +30,7 @@ static void disconnect(struct mixed_client *client)
     }
     mixed_abandon_pending(client);
     connection_hang_up(&client->connection);
+    client->repeatable = client->talk.has_sent_login ? 0 : client->repeatable;
     client->talk = (struct mixed_conversation){0};
 }
 

@@ -130,6 +130,7 @@ struct mixed_conversation {
     /* A later one was refused. If it has waited for the shard of the write in doubt, the node
      * closes the connection, so that the client can use the other shards. */
     bool may_be_stuck;
+    bool has_sent_login;
     bool was_isolated;  /* The node has been without a majority. */
     bool is_delivering; /* An event for the node is scheduled. */
 };
@@ -154,7 +155,8 @@ struct mixed_client {
     struct mixed_stream_wait wait;
     uint64_t wake_number;
     uint32_t number;
-    uint32_t repeatable; /* The client's last write with a request id; 0 = none. */
+    /* The client's last write with a request id; 0 = none, or its user may have changed since. */
+    uint32_t repeatable;
 };
 
 struct mixed {
