@@ -304,6 +304,7 @@ static void cancel_forbidden(struct resp_session *resp,
         const struct slot *slot = slot_at(resp, i);
         if (!slot->is_done && slot != unblocked && !is_still_allowed(slot, before, user)) {
             resp_drop(resp, DROP_PERMISSIONS, "a command in flight may have lost its permissions");
+            resp->drop.reason = DROP_PERMISSIONS; /* It cuts an earlier drop's grace short. */
             reply_queue_abort(resp);
             dispatch_cancel_all(resp);
             return;
