@@ -24,7 +24,9 @@ static bool is_open(struct coordination *transaction, keyspace_id id)
 bool reach_is_open(struct coordination *transaction)
 {
     const struct transaction_order *order = &transaction->order;
+    /* FLUSHALL needs database 0 for its decision. */
     return is_open(transaction, order->keyspace) &&
+           (!order->flushes_all || is_open(transaction, KEYSPACE_NONE)) &&
            (order->destination == KEYSPACE_NONE || is_open(transaction, order->destination));
 }
 

@@ -203,6 +203,8 @@ static void reply_by_count(struct machine *machine, const struct request *asked,
         if (is_exact) {
             reply_integer(reply, (int64_t)keys);
         }
+    } else if (asked->level == LEVEL_LINEARIZABLE && locks_hold_shard(machine)) {
+        reply_error(reply, "TRYAGAIN", "the shard may be being flushed"); /* SWAPDB relies on it. */
     } else if (machine->meta.layout.counted_to < KEY_PLACE_END &&
                machine_find_any_key(machine) != Q_ENOTFOUND) {
         reply_error(reply, "TRYAGAIN", "the keys are not counted yet");

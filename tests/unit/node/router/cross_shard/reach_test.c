@@ -1,5 +1,6 @@
 /* Transactions that span keyspaces: MOVE and FLUSHALL. */
 #include "core/cluster/restore_mark.h"
+#include "db/cross_shard/locks.h"
 #include "db/keys/slot_set.h"
 #include "db/types/key/flush.h"
 #include "node/router/cross_shard/pause.h"
@@ -80,6 +81,78 @@ TEST(flushall_is_decided_in_the_database_that_cannot_be_dropped)
     /* Recovery asks the home, which no drop may take away. */
     EXPECT(cluster_map_shard(root_map(&world), flush.request.decided_in)->keyspace ==
            database(&world, 0)->id);
+    answer_deinit(&flush);
+    world_close(&world);
+}
+
+static bool is_counted(uint16_t number)
+{
+    struct answer count = {0};
+    ask_in(&world, 1, &count,
+           (struct request){.op = OP_DBSIZE,
+                            .level = LEVEL_LINEARIZABLE,
+                            .keyspace = database(&world, number)->id,
+                            .a = DBSIZE_AT_ONCE},
+           "");
+    answer_wait(&world, &count);
+    const bool is_error = count.item.kind == REPLY_ERROR;
+    answer_deinit(&count);
+    return !is_error;
+}
+
+static bool has_locked_shard(void)
+{
+    bool is_locked = false;
+    for (size_t i = 0; i < root_map(&world)->shard_count; i++) {
+        const group_id group = root_map(&world)->shards[i].group;
+        is_locked |=
+            locks_hold_shard(&groups_replica(world.places[1].node->groups, group)->machine);
+    }
+    return is_locked;
+}
+
+/* SWAPDB makes these counts before it lets database 0 go. */
+TEST(no_lock_of_a_flushall_outlasts_a_count_of_each_database)
+{
+    open_databases(&world, 3, 2);
+    bool has_met_lock = false;
+    for (uint64_t ms = 0; ms < 30; ms += 3) {
+        struct answer flush = {0};
+        ask_to_flush_all(3, &flush);
+        world_run_for(&world, ms);
+        world_crash(&world, 3, 0);
+        world_run_for(&world, 100);
+        has_met_lock |= has_locked_shard();
+        for (size_t tries = 0; !is_counted(0) || !is_counted(1); tries++) {
+            REQUIRE(tries < 200);
+            world_run_for(&world, 50);
+        }
+        world_run_for(&world, 100); /* Node 1 may be a follower. */
+        EXPECT(!has_locked_shard());
+        world_start(&world, 3);
+        world_run_for(&world, 1500);
+        answer_deinit(&flush);
+    }
+    EXPECT(has_met_lock);
+    world_close(&world);
+}
+
+TEST(flushall_is_refused_while_database_0_is_restored)
+{
+    open_databases(&world, 3, 1);
+    (void)run_in(&world, 1, OP_SET, "a 1");
+    struct cluster_command alter = {.kind = CLUSTER_COMMAND_ALTER,
+                                    .made_for = database(&world, 0)->changed,
+                                    .keyspace = *database(&world, 0)};
+    REQUIRE(cluster_name_set(&alter.keyspace.name,
+                             bytes_of_text(RESTORE_MARK_PREFIX
+                                           "0123456789abcdef" RESTORE_MARK_SUFFIX_ONE)) == Q_OK);
+    REQUIRE(root_change(&world, 1, &alter) == Q_OK);
+    world_run_for(&world, 100);
+    struct answer flush = {.request.flushes_all = true};
+    ask_in(&world, 3, &flush,
+           (struct request){.op = flush_op(), .keyspace = database(&world, 1)->id}, "");
+    EXPECT(answer_says(&world, &flush, "LOADING") && run_in(&world, 1, OP_EXISTS, "a") == 1);
     answer_deinit(&flush);
     world_close(&world);
 }
