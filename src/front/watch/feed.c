@@ -245,7 +245,9 @@ static bool take_answer(struct feed *feed)
     }
     feed->asks_leader = false;
     struct feed_place *place = &feed->places[feed->at];
-    if (place->next != 0 && !change_source_is_same(place->source, page.source)) {
+    const bool takes_any_source =
+        place->next == 0 || (feed->from_first && place->source.node == NODE_NONE);
+    if (!takes_any_source && !change_source_is_same(place->source, page.source)) {
         feed->has_missed = true;
     } else if (place->next != 0 && place->next < page.first) {
         feed->has_missed = true;

@@ -163,9 +163,12 @@ void leaderless_feed_read(struct leaderless_replica *replica, struct node_reques
     if (!is_watched(replica)) {
         changes->source = (struct change_source){
             shards->ctx->self, prng_between(&shards->ctx->prng, 1, CHANGE_EPOCH_MAX)};
+        /* Number 1 stands for the writes that were not recorded, if there are any. */
+        changes_skip_to(shards->groups, changes, replica->last > 0 ? 1 : 0);
     }
     struct request asked = request->request;
-    if (!change_source_is_same(source_of(&asked), changes->source)) {
+    const bool is_from_first = asked.a == 1 && source_of(&asked).node == NODE_NONE;
+    if (!is_from_first && !change_source_is_same(source_of(&asked), changes->source)) {
         Q_MARK_IF(CHANGES_SOURCE_GONE, asked.a > 0);
         asked.a = 0;
     }
