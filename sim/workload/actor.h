@@ -9,7 +9,7 @@
 #include "sim/workload/connection.h"
 #include "sim/workload/resp_reader.h"
 
-#define ACTORS_MAX 56
+#define ACTORS_MAX 57
 /* Passed in place of a reply's number, for a pushed message. */
 #define ACTOR_PUSH UINT32_MAX
 

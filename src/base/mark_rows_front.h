@@ -8,6 +8,7 @@
     X(FRONT_SLOTS_GROW, "more commands are in flight than there was room for")                     \
     X(FRONT_HELD, "a command waits for the run of reads or writes before it")                      \
     X(CENSUS_PAUSES, "KEYS or DBSIZE meets writes, and pauses them")                               \
+    X(SWAP_ABANDONED, "a node ends the hold of a SWAPDB whose coordinator is lost")                \
     X(FRONT_HELD_MOVED, "a command that waits moves with its input")                               \
     X(FRONT_REPLY_EARLY, "a reply waits for those before it")                                      \
     X(FRONT_OUTPUT_FULL, "a session takes no command because its output is full")                  \

@@ -1,30 +1,22 @@
 #include "sim/workload/commands/swap_db.h"
 
-#include "front/resp/commands/swap_gate.h"
+#include "sim/fault/kinds.h"
+#include "sim/world/host/process.h"
 #include "sim/world/world.h"
 
 #define SWAPS 20
 #define READS 20
 /* For this long after a swap begins, readers read with almost no pause. */
 #define EAGER_US (100 * MILLISECOND)
-/* How long nodes are assumed to hold back requests during a swap: their limit, less a margin for
- * fast clocks. */
-#define GATE_US (SWAP_CLOSED_MS_MAX * MILLISECOND / 2)
-
-static uint64_t count_processes(const struct world *world)
-{
-    uint64_t count = 0;
-    for (node_id id = 1; id <= SIM_NODES_MAX; id++) {
-        count += world->hosts[id].incarnation;
-    }
-    return count;
-}
+#define PAUSE_US (2 * MILLISECOND)
+/* After a fault they go on for this many times as long, and as slowly. */
+#define AFTER_FAULT 10
 
 /* ---- swapping ---- */
 
 static void wake_soon(struct actor *reader)
 {
-    actor_wake_after(reader, prng_below(&reader->prng, 2 * MILLISECOND));
+    actor_wake_after(reader, prng_below(&reader->prng, reader->world->swapper.pause_us));
 }
 
 static void wake_readers(struct swap_db *swapper)
@@ -44,9 +36,11 @@ static void act_as_swapper(struct actor *actor)
         actor_send(actor, "SWAPDB %u %u", SWAP_DB_DATABASE, SWAP_DB_DATABASE + 1);
         swapper->is_swapping = true;
         swapper->begun++;
-        swapper->begun_us = actor->world->now_us;
-        swapper->processes = count_processes(actor->world);
+        swapper->eager_until_us = actor->world->now_us + EAGER_US;
+        swapper->pause_us = PAUSE_US;
+        swapper->wants_fault = prng_chance(&actor->prng, 1, 3);
         wake_readers(swapper);
+        wake_soon(&swapper->readers[SWAP_READERS]);
     } else if (actor->is_greeted) {
         /* With NX, an attempt that takes effect late changes nothing. */
         actor_send(actor, "SET side %u NX", swapper->marked_count);
@@ -85,28 +79,90 @@ static void swapper_on_reply(struct actor *actor, uint32_t at, const struct resp
     }
 }
 
-/* ---- reading ---- */
+/* ---- faults ---- */
 
-static bool gates_hold(const struct world *world)
+static void cut_off(struct world *world, node_id id, uint64_t takes_us)
 {
-    const struct swap_db *swapper = &world->swapper;
-    return swapper->is_swapping && world->now_us < swapper->begun_us + GATE_US &&
-           swapper->processes == count_processes(world);
+    struct partition *partition = faults_partition_new(world);
+    for (node_id other = 1; partition != NULL && other <= world->options.node_count; other++) {
+        partition->blocks[other][id] = other != id;
+    }
+    if (partition != NULL) {
+        faults_partition_begin(world, partition, takes_us);
+    }
 }
+
+/* Whether the node still has the hold, although the swap is committed. For every third swap, any
+ * moment of the hold will do. */
+static bool is_exposed(const struct host *host)
+{
+    const uint64_t held = host->front.swapping.held;
+    return held != 0 &&
+           (host->world->maps.map->version > held || host->world->swapper.begun % 3 == 0);
+}
+
+/* Uses only the classes of faults that the run has. The actor's own node is spared, because the
+ * actor may be about to send to it. */
+static void disturb_swap(struct actor *actor)
+{
+    struct world *world = actor->world;
+    struct swap_db *swapper = &world->swapper;
+    struct host *host = &world->hosts[prng_between(&actor->prng, 1, world->options.node_count)];
+    if (!swapper->wants_fault || host->node == NULL || host_is_paused(host) || !is_exposed(host) ||
+        sim_first_cell(world, host->id) == sim_first_cell(world, actor->connection.host) ||
+        damage_needs_calm(world)) {
+        return;
+    }
+    world_trace(world, "a fault hits node %u during a swap", host->id);
+    swapper->wants_fault = false;
+    swapper->eager_until_us = world->now_us + AFTER_FAULT * EAGER_US;
+    swapper->pause_us = AFTER_FAULT * PAUSE_US;
+    if (world->options.fault_interval_us[FAULT_PARTITION] != 0) {
+        cut_off(world, host->id, fault_draw_length(world));
+    }
+    if (world->options.fault_interval_us[FAULT_KILL] != 0 && prng_chance(&actor->prng, 2, 3)) {
+        sim_crash_process(host, false, prng_below(&actor->prng, 50 * MILLISECOND));
+    }
+}
+
+/* The readers are held during a swap, so an idle actor watches for the moment of the fault. Then it
+ * keeps the readers going, whose nodes may be down. */
+static void watch_swap(struct actor *actor)
+{
+    const struct world *world = actor->world;
+    struct swap_db *swapper = &actor->world->swapper;
+    disturb_swap(actor);
+    const bool is_disturbed =
+        swapper->pause_us > PAUSE_US && world->now_us < swapper->eager_until_us;
+    const bool is_due = swapper->is_swapping && swapper->wants_fault;
+    actor->gap_mean_us =
+        is_due || is_disturbed ? swapper->pause_us / 8 : swapper->readers->gap_mean_us;
+    if (is_disturbed && prng_chance(&actor->prng, 1, 12)) {
+        wake_readers(swapper);
+    }
+}
+
+/* ---- reading ---- */
 
 static void act_as_reader(struct actor *actor)
 {
+    static const char *const READS_OF_SIDE[] = {"GET side LEVEL linearizable",
+                                                "GET side LEVEL local", "GETEX side PERSIST"};
     struct swap_db *swapper = &actor->world->swapper;
     if (swapper->marked_count < 2) {
         return;
     }
-    if (actor->is_greeted) {
-        swapper->visible_at_read[actor->number] =
-            gates_hold(actor->world) && swapper->seen > swapper->visible ? swapper->seen
-                                                                         : swapper->visible;
-        actor_send(actor, "GET side LEVEL linearizable");
-    } else {
+    const uint64_t choice = prng_below(&actor->prng, 4);
+    swapper->note_of[actor->number] = SWAP_NOTES_MAX;
+    swapper->visible_at_read[actor->number] =
+        swapper->seen > swapper->visible ? swapper->seen : swapper->visible;
+    if (!actor->is_greeted) {
         actor_send(actor, "SELECT %u", SWAP_DB_DATABASE);
+    } else if (choice == 3 && swapper->note_count < SWAP_NOTES_MAX) {
+        swapper->note_of[actor->number] = swapper->note_count;
+        actor_send(actor, "SET note:%u 1", swapper->note_count++);
+    } else {
+        actor_send(actor, "%s", READS_OF_SIDE[choice % 3]);
     }
 }
 
@@ -130,14 +186,58 @@ static void check_side(struct actor *actor, uint32_t side)
 static void reader_on_reply(struct actor *actor, uint32_t at, const struct resp_reply *reply)
 {
     (void)at;
-    const struct swap_db *swapper = &actor->world->swapper;
+    struct swap_db *swapper = &actor->world->swapper;
+    const uint32_t note = swapper->note_of[actor->number];
     actor->is_greeted |= reply->kind == RESP_STATUS;
+    if (reply->kind == RESP_STATUS && note < SWAP_NOTES_MAX) {
+        swapper->is_acknowledged[note] = true;
+    }
     if (reply->kind == RESP_BULK) {
         check_side(actor, bytes_equal(reply->text, bytes_of_text("1")));
     }
-    if (swapper->is_swapping && actor->world->now_us < swapper->begun_us + EAGER_US) {
+    if (swapper->is_swapping && actor->world->now_us < swapper->eager_until_us) {
         wake_soon(actor);
     }
+}
+
+/* ---- subscribing ---- */
+
+static void act_as_subscriber(struct actor *actor)
+{
+    watch_swap(actor);
+    if (!actor->is_greeted && actor->world->swapper.marked_count == 2) {
+        actor_send(actor, "PSUBSCRIBE __keyspace@%u__:note:*", SWAP_DB_DATABASE);
+    }
+}
+
+static void subscriber_on_reply(struct actor *actor, uint32_t at, const struct resp_reply *reply)
+{
+    (void)at;
+    struct swap_db *swapper = &actor->world->swapper;
+    char text[128];
+    bytes_to_text(reply->text, text, sizeof text);
+    if (bytes_has_prefix(reply->text, bytes_of_text("psubscribe,"))) {
+        actor->is_greeted = true;
+        swapper->first_owed = swapper->note_count;
+    } else if (bytes_has_prefix(reply->text, bytes_of_text("pmessage,"))) {
+        const char *digits = strrchr(text, ':') + 1;
+        int64_t note = 0;
+        if (bytes_to_int64(bytes_of(digits, strcspn(digits, ",")), &note)) {
+            swapper->is_heard[note % SWAP_NOTES_MAX] = true;
+        }
+    }
+}
+
+/* A note that is never heard keeps the run from closing. */
+static bool awaits_notes(const struct actor *actor)
+{
+    const struct swap_db *swapper = &actor->world->swapper;
+    for (uint32_t i = swapper->first_owed; actor->is_greeted && i < swapper->note_count; i++) {
+        if (swapper->is_acknowledged[i] && !swapper->is_heard[i]) {
+            return true;
+        }
+    }
+    return false;
 }
 
 void swap_db_init(struct world *world)
@@ -148,6 +248,12 @@ void swap_db_init(struct world *world)
                                               .on_disconnect = lose_swapper};
     static const struct actor_role READER = {
         .name = "swap reader", .fill_batch = act_as_reader, .on_reply = reader_on_reply};
+    static const struct actor_role SUBSCRIBER = {.name = "swap subscriber",
+                                                 .has_work = awaits_notes,
+                                                 .fill_batch = act_as_subscriber,
+                                                 .on_reply = subscriber_on_reply,
+                                                 .takes_pushes = true,
+                                                 .stays = true};
     if (!world->options.swapper || world->options.database >= SWAP_DB_DATABASE) {
         return;
     }
@@ -156,4 +262,5 @@ void swap_db_init(struct world *world)
     for (uint32_t i = 0; i < SWAP_READERS; i++) {
         actors_add(world, &READER, i, READS);
     }
+    actors_add(world, &SUBSCRIBER, 0, READS);
 }

@@ -83,6 +83,7 @@ struct cluster_keyspace {
     struct cluster_name name;
     uint64_t created; /* Map version. */
     uint64_t changed;
+    uint64_t held; /* The map version since which a SWAPDB holds its requests; 0 = none does. */
     enum cluster_engine engine;
     enum cluster_placement placement;
     enum cluster_level level; /* Default for requests; not below `floor`. */

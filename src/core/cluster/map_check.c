@@ -160,6 +160,7 @@ static bool keyspace_is_valid(const struct cluster_map *map, size_t at)
            keyspace->value_size_max <= VALUE_SIZE_MAX && placement_fits(keyspace) &&
            reshard_is_valid(keyspace) && eviction_is_valid(map, keyspace) &&
            (keyspace->order != CLUSTER_ORDER_SHARD || map->cluster_version >= CLUSTER_VERSION_8) &&
+           keyspace->held <= (map->cluster_version >= CLUSTER_VERSION_8 ? keyspace->changed : 0) &&
            span_zones_is_valid(map, keyspace) && keyspace_is_new(map, at);
 }
 

@@ -108,7 +108,9 @@ static void write_node(struct writer *w, const struct cluster_node *node)
 #define MORE_GOAL 0x04U
 /* For CLUSTER_ORDER_SHARD; since cluster version 8. */
 #define MORE_SHARD_ORDER 0x08U
-#define MORE_KNOWN       (MORE_EVICTION | MORE_SPAN_ZONES | MORE_GOAL | MORE_SHARD_ORDER)
+/* The version of a SWAPDB's hold follows; since cluster version 8. */
+#define MORE_HELD  0x10U
+#define MORE_KNOWN (MORE_EVICTION | MORE_SPAN_ZONES | MORE_GOAL | MORE_SHARD_ORDER | MORE_HELD)
 /* Bits of the placement byte; since cluster version 2. */
 #define PLACEMENT_PROVISIONAL 0x80U
 #define PLACEMENT_CROSS_SLOT  0x40U
@@ -121,7 +123,8 @@ static unsigned more_flags_of(const struct cluster_keyspace *keyspace)
     return (keyspace->eviction != EVICTION_NONE ? MORE_EVICTION : 0) |
            (keyspace->must_span_zones ? MORE_SPAN_ZONES : 0) |
            (keyspace->replication_goal != 0 ? MORE_GOAL : 0) |
-           (keyspace->order == CLUSTER_ORDER_SHARD ? MORE_SHARD_ORDER : 0);
+           (keyspace->order == CLUSTER_ORDER_SHARD ? MORE_SHARD_ORDER : 0) |
+           (keyspace->held != 0 ? MORE_HELD : 0);
 }
 
 /* Writes the MORE_* flags and the fields that they announce, unless there are none. */
@@ -136,6 +139,9 @@ static void write_more(struct writer *w, const struct cluster_keyspace *keyspace
     }
     if ((flags & MORE_GOAL) != 0) {
         write_u8(w, keyspace->replication_goal);
+    }
+    if ((flags & MORE_HELD) != 0) {
+        write_u64(w, keyspace->held);
     }
 }
 
@@ -442,6 +448,10 @@ static void read_more(struct reader *r, struct cluster_keyspace *out_keyspace)
     }
     if ((flags & MORE_GOAL) != 0) {
         out_keyspace->replication_goal = (uint8_t)map_read_choice(r, CLUSTER_REPLICAS_MAX);
+    }
+    if ((flags & MORE_HELD) != 0) {
+        out_keyspace->held = read_u64(r);
+        r->failed = r->failed || out_keyspace->held == 0;
     }
 }
 

@@ -206,11 +206,20 @@ static void hold_request(struct http_session *http, size_t size)
     buf_append(input, bytes_of(all.data + size, all.size - size));
 }
 
+/* Holds or refuses the request. Returns true. */
+static bool stop_at_gate(struct http_session *http)
+{
+    http->awaits_swap = !swap_gate_refuses(http->session->front);
+    if (!http->awaits_swap) {
+        http_turn_away(http, 503, "unavailable", SWAP_REFUSAL, bytes_of(NULL, 0));
+    }
+    return true;
+}
+
 bool http_awaits_swap(struct http_session *http, const struct cluster_keyspace *keyspace)
 {
     swap_gate_follow_map(http->session->front);
-    http->awaits_swap = keyspace != NULL && swap_gate_is_closed(http->session->front, keyspace->id);
-    return http->awaits_swap;
+    return keyspace != NULL && keyspace->held != 0 && stop_at_gate(http);
 }
 
 bool http_awaits_pause(struct http_session *http)
@@ -251,9 +260,10 @@ static void serve(struct http_session *http)
     }
     /* The requests of other dialects name no keyspace, so they wait for any SWAPDB. */
     const bool is_native = http->dialect == &http_native;
-    http->awaits_swap = !is_native && http->session->front->swapping.closed_until_ms != 0;
-    if (is_native || (!http->awaits_swap && !http_awaits_turn(http) &&
-                      http_access_admits_dialect(http) && !http_awaits_pause(http))) {
+    const bool is_stopped =
+        !is_native && http->session->front->swapping.held != 0 && stop_at_gate(http);
+    if (is_native || (!is_stopped && !http_awaits_turn(http) && http_access_admits_dialect(http) &&
+                      !http_awaits_pause(http))) {
         http->dialect->serve(http);
     }
 }

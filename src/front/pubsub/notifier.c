@@ -10,6 +10,7 @@
 #include "front/resp/cluster/topology.h"
 #include "front/resp/session.h"
 #include "front/watch/feed.h"
+#include "node/groups/changes.h"
 #include "node/router/request/keyspaces.h"
 
 #include <stdio.h>
@@ -31,7 +32,8 @@ struct candidate {
 enum following {
     FOLLOWING_STARTS, /* The first read finds the position of each shard. */
     FOLLOWING_READS,
-    FOLLOWING_PAUSED /* Waits for the client to read its output. */
+    FOLLOWING_PAUSED, /* Waits for the client to read its output. */
+    FOLLOWING_HELD    /* Waits for a SWAPDB to end, which decides the number of further events. */
 };
 
 /* A keyspace that a candidate can match. */
@@ -40,7 +42,10 @@ struct followed {
     struct feed feed;
     struct subscriber *subscriber;
     enum following state;
+    uint64_t settles_for; /* The hold (cluster_keyspace.held) for which it is read to its end. */
+    uint64_t read_for;    /* `settles_for` when the last read began. */
     uint16_t number;
+    bool is_owed;  /* It was begun for a confirmed subscription. */
     bool is_named; /* A subscription names it by number, not by a wildcard. */
     bool is_going; /* advance_feed is on the stack. */
     bool goes_on;  /* advance_feed should start another read. */
@@ -52,7 +57,7 @@ struct notifier {
     size_t capacity;
     struct list followed;  /* Owned. */
     keyspace_id known_max; /* Keyspaces above it were created after the last update. */
-    bool has_updated;
+    uint64_t map_version;  /* At the last update; 0 = there was none. */
 };
 
 static struct followed *followed_at(struct list *link)
@@ -143,6 +148,14 @@ static void publish_found(const struct followed *followed)
 
 /* ---- feeds ---- */
 
+static uint64_t hold_of(const struct followed *followed)
+{
+    const struct cluster_keyspace *keyspace =
+        node_keyspace(followed->feed.front->node->ctx, followed->feed.keyspace);
+    return keyspace != NULL ? keyspace->held : 0;
+}
+
+/* A held keyspace is read only for notifiers_settle: at its leaders, until a page is not full. */
 static void advance_feed(struct followed *followed)
 {
     followed->goes_on = true;
@@ -153,14 +166,29 @@ static void advance_feed(struct followed *followed)
     while (followed->goes_on) {
         followed->goes_on = false;
         const bool starts = followed->state == FOLLOWING_STARTS;
-        if (!starts && buf_size(followed->subscriber->resp->session->output) >= OUTPUT_MAX) {
+        const uint64_t held = hold_of(followed);
+        const bool has_ended = followed->read_for == held &&
+                               followed->feed.found_count < PAGE_COUNT &&
+                               buf_size(&followed->feed.found) < CHANGES_PAGE_SIZE;
+        if (!starts && held != 0 && (followed->settles_for != held || has_ended)) {
+            followed->state = FOLLOWING_HELD;
+        } else if (!starts && held == 0 &&
+                   buf_size(followed->subscriber->resp->session->output) >= OUTPUT_MAX) {
             followed->state = FOLLOWING_PAUSED;
         } else {
-            followed->feed.wait_ms = starts ? 0 : WAIT_MS;
+            followed->read_for = followed->settles_for;
+            followed->feed.is_linearizable = held != 0;
+            followed->feed.wait_ms = starts || held != 0 ? 0 : WAIT_MS;
             feed_start(&followed->feed);
         }
     }
     followed->is_going = false;
+}
+
+static void resume_feed(struct followed *followed)
+{
+    followed->state = FOLLOWING_READS;
+    advance_feed(followed);
 }
 
 static void on_done(struct feed *feed, struct bytes error)
@@ -203,19 +231,22 @@ static struct followed *follow_keyspace(struct subscriber *subscriber,
                                         const struct cluster_keyspace *keyspace)
 {
     struct notifier *notifier = subscriber->notifier;
+    /* A leaderless replica of release 0.7.0 does not say whether it has its first changes. */
+    const bool has_first =
+        keyspace->engine == CLUSTER_ENGINE_RAFT ||
+        node_has_version(subscriber->resp->session->front->node->ctx, CLUSTER_VERSION_8);
     struct followed *followed = heap_alloc(sizeof *followed);
     followed->subscriber = subscriber;
     followed->number = keyspace->number;
-    followed->feed =
-        (struct feed){.front = subscriber->resp->session->front,
-                      .keyspace = keyspace->id,
-                      .count_max = PAGE_COUNT,
-                      .wants_events = true,
-                      .outlasts_restore = true,
-                      .from_first = notifier->has_updated && keyspace->id > notifier->known_max &&
-                                    keyspace->engine == CLUSTER_ENGINE_RAFT,
-                      .done = on_done,
-                      .owner = followed};
+    followed->feed = (struct feed){.front = subscriber->resp->session->front,
+                                   .keyspace = keyspace->id,
+                                   .count_max = PAGE_COUNT,
+                                   .wants_events = true,
+                                   .outlasts_restore = true,
+                                   .from_first = notifier->map_version != 0 &&
+                                                 keyspace->id > notifier->known_max && has_first,
+                                   .done = on_done,
+                                   .owner = followed};
     (void)feed_init(&followed->feed, (struct bytes){0}, (struct bytes){0});
     list_append(&notifier->followed, &followed->link);
     return followed;
@@ -235,14 +266,21 @@ struct interest {
     struct bytes prefix; /* The fewer keys a feed covers, the less it costs. */
     bool is_any;
     bool is_named;
+    bool is_confirmed; /* A confirmed subscription is about its present number. */
 };
 
-static struct interest interest_in(const struct subscriber *subscriber, uint16_t number)
+/* A held keyspace may get the number of the other one, and is followed for that in advance. */
+static struct interest interest_in(const struct subscriber *subscriber,
+                                   const struct cluster_keyspace *keyspace)
 {
+    const uint16_t *held = subscriber->resp->session->front->swapping.numbers;
+    const uint16_t number = keyspace->number;
+    const uint16_t next_number = keyspace->held != 0 ? held[held[0] == number] : number;
     struct interest interest = {0};
     for (size_t i = 0; i < subscriber->notifier->count && number != CLUSTER_NUMBER_NONE; i++) {
         const struct candidate *candidate = &subscriber->notifier->candidates[i];
-        if (!is_about(subscriber, candidate, number)) {
+        const bool is_present = is_about(subscriber, candidate, number);
+        if (!is_present && !is_about(subscriber, candidate, next_number)) {
             continue;
         }
         const struct bytes prefix = buf_bytes(&candidate->prefix);
@@ -250,18 +288,21 @@ static struct interest interest_in(const struct subscriber *subscriber, uint16_t
         interest.prefix = interest.is_any ? bytes_of(interest.prefix.data, same) : prefix;
         interest.is_any = true;
         interest.is_named |= candidate->number == number;
+        interest.is_confirmed |= is_present && candidate->count > 0;
     }
     return interest;
 }
 
-static void update_keyspace(struct subscriber *subscriber, const struct cluster_keyspace *keyspace)
+static void update_keyspace(struct subscriber *subscriber,
+                            const struct cluster_keyspace *keyspace,
+                            bool is_new_map)
 {
     const struct list *end = &subscriber->notifier->followed;
     struct list *at = end->next;
     while (at != end && followed_at(at)->feed.keyspace != keyspace->id) {
         at = at->next;
     }
-    const struct interest interest = interest_in(subscriber, keyspace->number);
+    const struct interest interest = interest_in(subscriber, keyspace);
     if (!interest.is_any || !session_has_keyspace(subscriber->resp->session, keyspace)) {
         if (at != end) {
             unfollow(followed_at(at));
@@ -272,9 +313,15 @@ static void update_keyspace(struct subscriber *subscriber, const struct cluster_
     followed->number = keyspace->number;
     followed->is_named = interest.is_named;
     feed_set_prefix(&followed->feed, interest.prefix);
-    if (at == end) {
-        advance_feed(followed);
+    if (at != end) {
+        return;
     }
+    /* Nodes that got the map earlier may have taken writes already. */
+    if (is_new_map && interest.is_confirmed && !followed->feed.from_first) {
+        resp_drop(subscriber->resp, DROP_MISSED_NOTIFICATIONS, "it now covers another keyspace");
+    }
+    followed->is_owed = interest.is_confirmed;
+    advance_feed(followed);
 }
 
 void notifier_update(struct subscriber *subscriber)
@@ -294,15 +341,21 @@ void notifier_update(struct subscriber *subscriber)
             unfollow(followed_at(at));
         }
     }
+    const uint64_t map_version = subscriber->resp->session->front->swapping.map_version;
     keyspace_id known_max = notifier->known_max;
     const size_t count = node_keyspace_count(ctx);
     for (size_t i = 0; i < count; i++) {
         const struct cluster_keyspace *keyspace = node_keyspace_at(ctx, i);
-        update_keyspace(subscriber, keyspace);
+        update_keyspace(subscriber, keyspace, map_version != notifier->map_version);
         known_max = keyspace->id > known_max ? keyspace->id : known_max;
     }
     notifier->known_max = known_max;
-    notifier->has_updated = true;
+    notifier->map_version = map_version;
+    for (struct list *at = end->next; at != end; at = at->next) {
+        if (followed_at(at)->state == FOLLOWING_HELD) {
+            resume_feed(followed_at(at));
+        }
+    }
 }
 
 void notifiers_update(struct front *front)
@@ -320,6 +373,54 @@ void notifiers_turn(struct front *front)
     }
 }
 
+/* Returns whether `is_done` is true of all feeds, and calls it for each. */
+static bool visit_feeds(struct front *front, bool (*is_done)(struct followed *followed))
+{
+    bool are_done = true;
+    struct subscriber *subscriber = subscriber_next(front, NULL);
+    for (; subscriber != NULL; subscriber = subscriber_next(front, subscriber)) {
+        if (subscriber->notifier == NULL || subscriber->resp->is_closing ||
+            resp_is_dropped(subscriber->resp)) {
+            continue;
+        }
+        const struct list *end = &subscriber->notifier->followed;
+        for (struct list *at = end->next; at != end; at = at->next) {
+            are_done &= is_done(followed_at(at));
+        }
+    }
+    return are_done;
+}
+
+static bool settle_feed(struct followed *followed)
+{
+    const uint64_t held = hold_of(followed);
+    if (held != 0 && followed->settles_for != held) {
+        followed->settles_for = held;
+        if (followed->state == FOLLOWING_HELD || followed->state == FOLLOWING_PAUSED) {
+            resume_feed(followed);
+        } else {
+            feed_stop_waiting(&followed->feed);
+        }
+    }
+    return held == 0 || followed->state == FOLLOWING_HELD;
+}
+
+bool notifiers_settle(struct front *front)
+{
+    notifiers_turn(front);
+    return visit_feeds(front, settle_feed);
+}
+
+static bool has_started(struct followed *followed)
+{
+    return !followed->is_owed || followed->state != FOLLOWING_STARTS;
+}
+
+bool notifiers_have_started(struct front *front)
+{
+    return visit_feeds(front, has_started);
+}
+
 void notifier_resume(struct subscriber *subscriber)
 {
     if (subscriber->notifier == NULL || subscriber->resp->is_closing) {
@@ -328,8 +429,7 @@ void notifier_resume(struct subscriber *subscriber)
     const struct list *end = &subscriber->notifier->followed;
     for (struct list *at = end->next; at != end; at = at->next) {
         if (followed_at(at)->state == FOLLOWING_PAUSED) {
-            followed_at(at)->state = FOLLOWING_READS;
-            advance_feed(followed_at(at));
+            resume_feed(followed_at(at));
         }
     }
 }

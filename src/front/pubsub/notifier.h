@@ -31,6 +31,11 @@ bool notifier_is_paused(const struct subscriber *subscriber);
 
 /* Updates all of the node's notifiers, after notify-keyspace-events has changed. */
 void notifiers_update(struct front *front);
+/* Whether the feeds that it has begun for confirmed subscriptions have their positions. */
+bool notifiers_have_started(struct front *front);
+/* Call when the writes to the keyspaces that a SWAPDB holds have ended on all nodes, and repeat
+ * until it returns true. Their events are then sent, and later ones wait for the hold to end. */
+bool notifiers_settle(struct front *front);
 /* Call after each turn of the node, so that notifiers follow new and dropped keyspaces. */
 void notifiers_turn(struct front *front);
 

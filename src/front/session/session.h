@@ -102,18 +102,14 @@ struct client_pause {
 /* The state of SWAPDB on this node, including the gate that holds requests during a swap
  * (front/resp/commands/swap_gate.h). Zero-initialise. */
 struct swapping {
-    struct swap *own;          /* The swap that a client of this node began; NULL = none. */
-    uint64_t client;           /* The client whose swap closed the gate. */
-    uint64_t closed_until_ms;  /* When the gate opens at the latest; 0 = it is open. */
-    uint64_t opens_at_version; /* The map version that opens the gate; 0 = not known yet. */
-    keyspace_id ids[2];        /* The keyspaces for which the gate is closed. */
-    uint64_t map_version;      /* The map version that `known` reflects. */
-    size_t known_count;
-    struct known_database {
-        keyspace_id id;
-        uint16_t number;
-        struct cluster_name name;
-    } known[CLUSTER_KEYSPACES_MAX];
+    struct swap *own;       /* The swap that this node makes or releases; NULL = none. */
+    uint64_t map_version;   /* The map version that the fields below reflect. */
+    uint64_t held;          /* The map version of the hold that closes the gate; 0 = it is open. */
+    uint64_t release_at_ms; /* When this node gives up on the hold's coordinator. */
+    uint64_t refuse_at_ms;  /* When held requests begin to be refused; 0 = they are. */
+    keyspace_id ids[2];     /* The held keyspaces, and their numbers before the swap. */
+    uint16_t numbers[2];
+    bool has_flushed; /* The clients were told to flush their caches during this hold. */
 };
 
 /* The front end: the state that all sessions of a server share. The caller owns it and fills it in
@@ -181,6 +177,7 @@ struct front {
     struct list feed_hubs;         /* See front/watch/feed_hub.c; zeroed until first used. */
     struct front_scripts *scripts; /* Owned while there are sessions; NULL = none yet. */
     struct list function_changes;  /* Waiting to be acknowledged; zeroed until first used. */
+    struct list config_changes;    /* Likewise. */
     struct directory *directory;   /* The users. Borrowed; NULL = users are not supported. */
     struct settings settings;
     struct front_console console;

@@ -367,7 +367,9 @@ static int apply_command(struct change *change)
     case CLUSTER_COMMAND_DROP: return change_drop(change);
     case CLUSTER_COMMAND_USE: return change_use(change);
     case CLUSTER_COMMAND_IMPORT: return change_import(change);
+    case CLUSTER_COMMAND_HOLD: return change_hold(change);
     case CLUSTER_COMMAND_SWAP: return change_swap(change);
+    case CLUSTER_COMMAND_RELEASE: return change_release(change);
     case CLUSTER_COMMAND_TARGET: return change_target(change);
     case CLUSTER_COMMAND_PLACED: return change_placed(change);
     case CLUSTER_COMMAND_RESHARD: return change_reshard(change);

@@ -78,7 +78,7 @@ enum cluster_command_kind {
     CLUSTER_COMMAND_EVICT_LEADERS,
     /* keyspace.id and `partner` exchange their numbers and names;
      * keyspace.number is the number that keyspace.id gets. `made_for` is the later of their two
-     * versions. */
+     * versions. It ends their hold. */
     CLUSTER_COMMAND_SWAP,
     /* keyspace.id gets the record keyspace.import. */
     CLUSTER_COMMAND_IMPORT,
@@ -89,7 +89,13 @@ enum cluster_command_kind {
     /* Records that the wait for the node with node.nonce (struct cluster_awaited) has lasted
      * `time` ms. With time 0 it ends the wait, unless a shard has dropped the node after
      * `made_for`. Since cluster version 8. */
-    CLUSTER_COMMAND_AWAIT
+    CLUSTER_COMMAND_AWAIT,
+    /* Sets `held` of the two keyspaces of a SWAP, whose fields it has. It succeeds only once, so
+     * that a hold has one owner. Since cluster version 8. */
+    CLUSTER_COMMAND_HOLD,
+    /* Ends the hold that began in version `made_for`, which makes its SWAP stale. Since cluster
+     * version 8. */
+    CLUSTER_COMMAND_RELEASE
 };
 
 struct cluster_keyspace_ids {
@@ -122,7 +128,7 @@ struct cluster_command {
     uint64_t sealed;
     hlc_time time;
     node_id filler;
-    keyspace_id partner;            /* Swap. */
+    keyspace_id partner;            /* Swap, hold. */
     group_id group;                 /* Target, placed, passed, filled. */
     struct cluster_members members; /* Target, placed. */
     /* Since cluster version 8, and only with `has_marked`. Target: the guests among `members`;

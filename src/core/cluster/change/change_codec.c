@@ -61,6 +61,13 @@ static void write_shard(struct writer *w, const struct cluster_command *command)
     }
 }
 
+static void write_swap(struct writer *w, const struct cluster_command *command)
+{
+    write_u32(w, command->keyspace.id);
+    write_u32(w, command->partner);
+    write_u16(w, command->keyspace.number);
+}
+
 static void write_import(struct writer *w, const struct cluster_command *command)
 {
     write_u32(w, command->keyspace.id);
@@ -131,11 +138,9 @@ void cluster_command_write(struct writer *w, const struct cluster_command *comma
         write_u64(w, command->sealed);
         write_u64(w, command->time);
         break;
-    case CLUSTER_COMMAND_SWAP:
-        write_u32(w, command->keyspace.id);
-        write_u32(w, command->partner);
-        write_u16(w, command->keyspace.number);
-        break;
+    case CLUSTER_COMMAND_RELEASE: break;
+    case CLUSTER_COMMAND_HOLD:
+    case CLUSTER_COMMAND_SWAP: write_swap(w, command); break;
     case CLUSTER_COMMAND_IMPORT: write_import(w, command); break;
     case CLUSTER_COMMAND_UNSEAL: write_u32(w, command->keyspace.id); break;
     case CLUSTER_COMMAND_USE:
@@ -274,7 +279,7 @@ static void read_finalize(struct reader *r, struct cluster_command *out_command)
 
 static enum cluster_command_kind read_kind(struct reader *r)
 {
-    const int kind = map_read_choice(r, CLUSTER_COMMAND_AWAIT);
+    const int kind = map_read_choice(r, CLUSTER_COMMAND_RELEASE);
     r->failed = r->failed || (kind > CLUSTER_COMMAND_USE && kind < CLUSTER_COMMAND_PIN_LEADER);
     return (enum cluster_command_kind)kind;
 }
@@ -296,6 +301,8 @@ int cluster_command_read(struct bytes bytes, struct cluster_command *out_command
     case CLUSTER_COMMAND_STATE: read_state(&r, &out_command->node); break;
     case CLUSTER_COMMAND_RESHARD:
     case CLUSTER_COMMAND_CREATE: read_create(&r, out_command); break;
+    case CLUSTER_COMMAND_RELEASE: break;
+    case CLUSTER_COMMAND_HOLD:
     case CLUSTER_COMMAND_SWAP: read_swap(&r, out_command); break;
     case CLUSTER_COMMAND_ALTER: map_read_keyspace(&r, &out_command->keyspace); break;
     case CLUSTER_COMMAND_IMPORT:

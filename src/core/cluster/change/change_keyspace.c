@@ -503,6 +503,7 @@ static void derive_fields(const struct cluster_map *map, struct cluster_keyspace
         wanted->is_provisional && wanted->eviction == EVICTION_NONE &&
         (!wanted->must_span_zones || map->cluster_version >= CLUSTER_VERSION_8);
     wanted->has_cross_slot = false;
+    wanted->held = 0;
     wanted->restore_id = 0;
     wanted->import = (struct import_record){0};
     wanted->first_count =
@@ -746,42 +747,5 @@ int change_import(struct change *change)
     keyspace->changed = change_begin(change, keyspace->id);
     keyspace->is_provisional = false;
     keyspace->import = *wanted;
-    return Q_OK;
-}
-
-static bool may_be_swapped(const struct cluster_keyspace *keyspace)
-{
-    return keyspace != NULL && keyspace->engine == CLUSTER_ENGINE_RAFT &&
-           keyspace->number != CLUSTER_NUMBER_NONE && !keyspace->is_provisional;
-}
-
-int change_swap(struct change *change)
-{
-    const struct cluster_command *command = change->command;
-    struct cluster_keyspace *first = map_edit_keyspace(change->map, command->keyspace.id);
-    struct cluster_keyspace *second = map_edit_keyspace(change->map, command->partner);
-    if (change->map->cluster_version < CLUSTER_VERSION_3) {
-        return change_refuse_on_old_map(change);
-    }
-    if (!may_be_swapped(first) || !may_be_swapped(second)) {
-        return change_refuse(change, "only two raft keyspaces with numbers can be swapped");
-    }
-    if (first->number == command->keyspace.number) {
-        return change_none(change, first->id);
-    }
-    const struct cluster_keyspace newer = first->changed > second->changed ? *first : *second;
-    if (newer.changed != command->made_for || second->number != command->keyspace.number) {
-        return change_stale(change, "keyspace", newer.id, newer.changed);
-    }
-    if (first->eviction != second->eviction) {
-        return change_refuse(change, "SWAPDB needs two keyspaces with the same eviction policy");
-    }
-    const struct cluster_keyspace before = *first;
-    first->changed = change_begin(change, first->id);
-    first->number = second->number;
-    first->name = second->name;
-    second->changed = first->changed;
-    second->number = before.number;
-    second->name = before.name;
     return Q_OK;
 }

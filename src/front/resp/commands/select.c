@@ -332,10 +332,20 @@ Q_NOINLINE static enum access_verdict set_up(struct call *call, struct needs nee
     return verdict;
 }
 
+Q_NOINLINE static enum access_verdict refuse_held(struct call *call)
+{
+    call->out = &call->resp->scratch;
+    buf_clear(call->out);
+    resp_print_error_format(call->out, "CLUSTERDOWN", SWAP_REFUSAL);
+    call->resp->transaction.is_aborted |= call->resp->transaction.is_open;
+    transaction_refuse_arguments(call);
+    return ACCESS_REFUSED;
+}
+
 enum access_verdict resp_select_prepare(struct call *call)
 {
     if (swap_gate_holds(call)) {
-        return ACCESS_HELD;
+        return swap_gate_refuses(call->resp->session->front) ? refuse_held(call) : ACCESS_HELD;
     }
     const struct needs needs = needs_of(call);
     return needs.selected || needs.named_count > 0 ? set_up(call, needs) : ACCESS_GRANTED;

@@ -1,9 +1,12 @@
 /* SWAPDB: two keyspaces exchange their numbers and names in the cluster map.
  *
- * Nodes learn of a new map at different times. So the coordinating node first closes every node's
- * gate, which holds new commands on the two keyspaces (swap_gate.h), and waits until the running
- * commands have ended, then changes the map, and then opens each gate once its node has that map.
- * No client sees the old contents after another saw the new.
+ * Nodes learn of a new map at different times. So the coordinating node first puts a *hold* on the
+ * two keyspaces into the map. It closes the gate of each node that has that map (swap_gate.h), also
+ * after a restart. Once all nodes have it and their running commands have ended, one change swaps
+ * the keyspaces and ends the hold. So every node either holds requests or has the new numbers.
+ *
+ * Any node releases a hold that lasts too long, after which the map refuses its swap. Safety
+ * depends on no clock.
  */
 #ifndef Q_FRONT_RESP_COMMANDS_SWAP_H
 #define Q_FRONT_RESP_COMMANDS_SWAP_H

@@ -2,6 +2,7 @@
 
 #include "base/inline.h"
 #include "front/http/session.h"
+#include "front/pubsub/notifier.h"
 #include "front/resp/commands/select.h"
 #include "front/resp/session.h"
 #include "front/tracking/tracking.h"
@@ -13,43 +14,54 @@
 
 /* Moves a transaction to the swapped keyspace. Its watches fail. It is aborted if its keys, which
  * were checked against the former keyspace's shards, may span shards in the new one. */
-static void move_transaction(struct transaction *transaction, const struct cluster_keyspace *to)
+static void move_transaction(struct transaction *transaction,
+                             keyspace_id id,
+                             const struct cluster_keyspace *to)
 {
-    transaction->keyspace = to->id;
-    transaction->is_aborted |=
-        transaction->queued_count > 0 && keyspace_has_slot_rule(to) && transaction->is_spread;
+    transaction->keyspace = id;
+    transaction->is_aborted |= transaction->queued_count > 0 && transaction->is_spread &&
+                               (to == NULL || keyspace_has_slot_rule(to));
     for (size_t i = 0; i < transaction->watch_count; i++) {
         struct writer w = writer_of(transaction->watches[i].version, VERSION_SIZE);
         write_u64(&w, VERSION_OF_NO_KEY);
     }
 }
 
-/* Returns the keyspace that has taken over the number and name of keyspace `id`, or NULL. */
-static const struct cluster_keyspace *heir_of(const struct front *front, keyspace_id id)
+/* Returns the other keyspace if `id` is one of the two that were held, and else KEYSPACE_NONE. */
+static keyspace_id partner_of(const struct swapping *swapping, keyspace_id id)
 {
-    for (size_t i = 0; i < front->swapping.known_count; i++) {
-        const struct known_database *known = &front->swapping.known[i];
-        const struct cluster_keyspace *now =
-            known->id == id ? node_keyspace_by_number(front->node->ctx, known->number) : NULL;
-        if (now != NULL && now->id != id && node_keyspace(front->node->ctx, id) != NULL &&
-            bytes_equal(cluster_name_bytes(&now->name), cluster_name_bytes(&known->name))) {
-            return now;
-        }
+    if (id != swapping->ids[0] && id != swapping->ids[1]) {
+        return KEYSPACE_NONE;
     }
-    return NULL;
+    return swapping->ids[id == swapping->ids[0]];
 }
 
 Q_NOINLINE static void move_session(const struct front *front, struct resp_session *resp)
 {
-    const struct cluster_keyspace *heir = heir_of(front, resp->keyspace);
-    if (heir != NULL) {
-        resp->keyspace = heir->id;
+    const keyspace_id heir = partner_of(&front->swapping, resp->keyspace);
+    resp->keyspace = heir != KEYSPACE_NONE ? heir : resp->keyspace;
+    const keyspace_id to = partner_of(&front->swapping, resp->transaction.keyspace);
+    if (resp->transaction.has_key && to != KEYSPACE_NONE) {
+        move_transaction(&resp->transaction, to, node_keyspace(front->node->ctx, to));
     }
-    heir = resp->transaction.has_key ? heir_of(front, resp->transaction.keyspace) : NULL;
-    if (heir != NULL) {
-        move_transaction(&resp->transaction, heir);
+}
+
+/* Either keyspace may have been dropped since the swap, so one new number is enough. */
+static void open_gate(struct front *front)
+{
+    const struct swapping *swapping = &front->swapping;
+    bool has_swap = false;
+    for (size_t i = 0; i < 2 && swapping->ids[1] != KEYSPACE_NONE; i++) {
+        const struct cluster_keyspace *now = node_keyspace(front->node->ctx, swapping->ids[i]);
+        has_swap |= now != NULL && now->number == swapping->numbers[1 - i];
     }
-    tracking_flush_client(resp);
+    for (struct session *s = session_next(front, NULL); has_swap && s != NULL;
+         s = session_next(front, s)) {
+        if (s->resp != NULL) {
+            move_session(front, s->resp);
+        }
+    }
+    swap_gate_wake(front);
 }
 
 void swap_gate_follow_map(struct front *front)
@@ -59,22 +71,22 @@ void swap_gate_follow_map(struct front *front)
     if (map == NULL || map->version == swapping->map_version) {
         return;
     }
-    bool has_swap = false;
-    for (size_t i = 0; i < swapping->known_count; i++) {
-        has_swap |= heir_of(front, swapping->known[i].id) != NULL;
-    }
-    for (struct session *s = session_next(front, NULL); has_swap && s != NULL;
-         s = session_next(front, s)) {
-        if (s->resp != NULL) {
-            move_session(front, s->resp);
+    swapping->map_version = map->version;
+    struct swapping next = {.own = swapping->own,
+                            .map_version = map->version,
+                            .release_at_ms = front_now_ms(front) + SWAP_RELEASE_MS,
+                            .refuse_at_ms = front_now_ms(front) + SWAP_REFUSE_MS};
+    for (size_t i = 0; i < map->keyspace_count; i++) {
+        if (map->keyspaces[i].held != 0) {
+            next.ids[next.held != 0] = map->keyspaces[i].id;
+            next.numbers[next.held != 0] = map->keyspaces[i].number;
+            next.held = map->keyspaces[i].held;
         }
     }
-    swapping->map_version = map->version;
-    swapping->known_count = map->keyspace_count;
-    for (size_t i = 0; i < map->keyspace_count; i++) {
-        const struct cluster_keyspace *keyspace = &map->keyspaces[i];
-        swapping->known[i] =
-            (struct known_database){keyspace->id, keyspace->number, keyspace->name};
+    /* A swap needs this node's answers during its hold, so the node cannot have missed one. */
+    if (next.held != swapping->held) {
+        open_gate(front);
+        *swapping = next;
     }
 }
 
@@ -84,9 +96,8 @@ Q_NOINLINE bool swap_gate_is_closed(const struct front *front, keyspace_id id)
 {
     const struct swapping *swapping = &front->swapping;
     const struct cluster_keyspace *keyspace =
-        swapping->closed_until_ms != 0 ? node_keyspace(front->node->ctx, id) : NULL;
-    return keyspace != NULL &&
-           (keyspace->id == swapping->ids[0] || keyspace->id == swapping->ids[1]);
+        swapping->held != 0 ? node_keyspace(front->node->ctx, id) : NULL;
+    return keyspace != NULL && keyspace->held != 0;
 }
 
 static bool is_on_data(const struct command *command)
@@ -101,6 +112,10 @@ static bool slot_is_busy(const struct front *front, const struct slot *slot)
     if (slot->is_done || slot->command->id == CMD_SWAPDB || !is_on_data(slot->command) ||
         (slot->task != NULL && slot->task->watches_keys)) {
         return false;
+    }
+    if (slot->command->id == CMD_FLUSHALL ||
+        (slot->task == NULL && slot->node_request.flushes_all)) {
+        return true;
     }
     const keyspace_id destination =
         slot->task == NULL ? slot->node_request.destination : KEYSPACE_NONE;
@@ -132,23 +147,25 @@ static bool http_is_busy(const struct front *front, const struct http_session *h
     return http->is_waiting && swap_gate_is_closed(front, http->node_request.request.keyspace);
 }
 
-static enum swap_answer close_gate(struct front *front, uint64_t client, const keyspace_id ids[2])
+static bool is_drained(const struct front *front)
 {
-    struct swapping *swapping = &front->swapping;
-    if (swapping->closed_until_ms != 0 && swapping->client != client) {
-        return SWAP_OCCUPIED;
-    }
-    swapping->client = client;
-    swapping->closed_until_ms = front_now_ms(front) + SWAP_CLOSED_MS_MAX;
-    swapping->opens_at_version = 0;
-    swapping->ids[0] = ids[0];
-    swapping->ids[1] = ids[1];
     bool has_busy = false;
     for (struct session *s = session_next(front, NULL); s != NULL; s = session_next(front, s)) {
         has_busy |= (s->resp != NULL && resp_is_busy(front, s->resp)) ||
                     (s->http != NULL && http_is_busy(front, s->http));
     }
-    return has_busy ? SWAP_NOT_YET : SWAP_READY;
+    return !has_busy;
+}
+
+static bool is_settled(struct front *front)
+{
+    for (struct session *s = session_next(front, NULL); s != NULL; s = session_next(front, s)) {
+        if (s->resp != NULL && !front->swapping.has_flushed) {
+            tracking_flush_client(s->resp);
+        }
+    }
+    front->swapping.has_flushed = true;
+    return notifiers_settle(front);
 }
 
 void swap_gate_wake(struct front *front)
@@ -160,50 +177,37 @@ void swap_gate_wake(struct front *front)
     }
 }
 
-static enum swap_answer open_gate(struct front *front, uint64_t client, uint64_t version)
-{
-    if (front->swapping.map_version < version) {
-        if (front->swapping.client == client) {
-            front->swapping.opens_at_version = version;
-        }
-        return SWAP_NOT_YET;
-    }
-    if (front->swapping.client == client) {
-        front->swapping.closed_until_ms = 0;
-        swap_gate_wake(front);
-    }
-    return SWAP_READY;
-}
-
 void swap_gate_receive(struct front *front, struct bytes message, struct buf *answer)
 {
     struct reader r = reader_of(message);
     (void)read_u8(&r);
-    const uint8_t kind = read_u8(&r);
-    const uint64_t client = read_u64(&r);
-    const uint64_t operand = read_u64(&r);
-    const keyspace_id ids[] = {(keyspace_id)(operand >> 32), (keyspace_id)operand};
-    if (!reader_is_done(&r) || (kind != SWAP_CLOSE && kind != SWAP_OPEN)) {
+    const uint8_t question = read_u8(&r);
+    const uint64_t version = read_u64(&r);
+    if (!reader_is_done(&r) || version == 0) {
         return;
     }
     swap_gate_follow_map(front);
-    buf_append_uint(
-        answer,
-        kind == SWAP_CLOSE ? close_gate(front, client, ids) : open_gate(front, client, operand), 1);
+    const bool is_held = front->swapping.held == version;
+    if ((question == SWAP_IS_DRAINED && is_held && is_drained(front)) ||
+        (question == SWAP_IS_SETTLED && is_held && is_settled(front)) ||
+        (question == SWAP_HAS_MAP && front->swapping.map_version >= version)) {
+        buf_append_uint(answer, 1, 1);
+    }
 }
 
-/* FLUSHALL need not wait: it does the same before and after a swap. */
+/* FLUSHALL is decided in database 0, which must not change under it. */
 Q_NOINLINE static bool reaches_other_databases(const struct call *call)
 {
     int64_t number = 0;
-    return call->command->id == CMD_SWAPDB || call_names_database(call, &number);
+    return call->command->id == CMD_SWAPDB || call->command->id == CMD_FLUSHALL ||
+           call->resp->transaction.flushes_all || call_names_database(call, &number);
 }
 
 bool swap_gate_holds(const struct call *call)
 {
     const struct resp_session *resp = call->resp;
     struct front *front = resp->session->front;
-    if (front->swapping.closed_until_ms == 0) {
+    if (front->swapping.held == 0) {
         return call->command->id == CMD_SWAPDB && front->swapping.own != NULL;
     }
     return is_on_data(call->command) &&
@@ -211,13 +215,17 @@ bool swap_gate_holds(const struct call *call)
             (resp->transaction.has_key && swap_gate_is_closed(front, resp->transaction.keyspace)));
 }
 
+bool swap_gate_refuses(const struct front *front)
+{
+    return front->swapping.held != 0 && front->swapping.refuse_at_ms == 0;
+}
+
 void swap_gate_turn(struct front *front, uint64_t now_ms)
 {
     swap_gate_follow_map(front);
-    const struct swapping *swapping = &front->swapping;
-    const bool has_map =
-        swapping->opens_at_version != 0 && swapping->map_version >= swapping->opens_at_version;
-    if (swapping->closed_until_ms != 0 && (has_map || now_ms >= swapping->closed_until_ms)) {
-        (void)open_gate(front, front->swapping.client, 0);
+    struct swapping *swapping = &front->swapping;
+    if (swapping->held != 0 && swapping->refuse_at_ms != 0 && now_ms >= swapping->refuse_at_ms) {
+        swapping->refuse_at_ms = 0;
+        swap_gate_wake(front);
     }
 }

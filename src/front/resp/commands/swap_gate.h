@@ -1,10 +1,9 @@
-/* Each node's part in SWAPDB (swap.c). While the cluster map changes, the node's gate is closed:
- * commands and HTTP requests on the two keyspaces are held. Afterwards each RESP connection moves
+/* Each node's part in SWAPDB (swap.h). While the node's map has a hold, its gate is closed:
+ * commands and HTTP requests on the two keyspaces wait. After the swap, each RESP connection moves
  * to the keyspace that has its selected number.
  *
- *   message                                    answer
- *   'W', 1, client u64, two keyspace ids u32   SWAP_READY once no command is in flight
- *   'W', 2, client u64, map version u64        SWAP_READY once this node has that map
+ * The coordinator asks with 'W', an enum swap_question and a map version u64. A node answers with
+ * one byte once it has that map and the answer is yes, and else with nothing.
  */
 #ifndef Q_FRONT_RESP_COMMANDS_SWAP_GATE_H
 #define Q_FRONT_RESP_COMMANDS_SWAP_GATE_H
@@ -12,25 +11,34 @@
 #include "front/commands.h"
 
 #define SWAP_TAG 'W'
-/* A closed gate opens by itself after this time, which is longer than the coordinator needs to
- * drain the nodes and change the map. */
-#define SWAP_CLOSED_MS_MAX 10000
-enum swap_message { SWAP_CLOSE = 1, SWAP_OPEN };
-enum swap_answer { SWAP_READY = 1, SWAP_NOT_YET, SWAP_OCCUPIED };
+/* A node releases a hold after this time, which is longer than the coordinator waits for the
+ * nodes. If the map has no majority for that, the held requests are refused after the second. */
+#define SWAP_RELEASE_MS 5000
+#define SWAP_REFUSE_MS  10000
+#define SWAP_REFUSAL    "a SWAPDB holds this database, and needs a majority to end"
+
+/* Release 0.7.0 used the numbers 1 and 2. */
+enum swap_question {
+    SWAP_IS_DRAINED = 3, /* No request on the held keyspaces is in flight. */
+    SWAP_IS_SETTLED,     /* Subscribers have all their events, and clients' caches are flushed. */
+    SWAP_HAS_MAP
+};
 
 struct front;
 
 void swap_gate_receive(struct front *front, struct bytes message, struct buf *answer);
-/* Moves the connections if the node's map shows a swap. A map can arrive between turns, so call it
- * before a connection chooses its keyspace. */
+/* Closes or opens the gate, and moves the connections after a swap. A map can arrive between turns,
+ * so call it before a connection chooses its keyspace. */
 void swap_gate_follow_map(struct front *front);
 /* Returns whether requests on that keyspace must wait. KEYSPACE_NONE = keyspace 0. */
 bool swap_gate_is_closed(const struct front *front, keyspace_id id);
 /* Returns true if the command must wait; its session is woken later. */
 bool swap_gate_holds(const struct call *call);
+/* Returns true if what would wait is refused instead, with SWAP_REFUSAL. */
+bool swap_gate_refuses(const struct front *front);
 /* Lets held commands try again. */
 void swap_gate_wake(struct front *front);
-/* Follows the cluster map, and opens a gate whose coordinator is lost. */
+/* Follows the cluster map, and wakes the held requests when they are to be refused. */
 void swap_gate_turn(struct front *front, uint64_t now_ms);
 
 #endif
