@@ -2,6 +2,7 @@
 
 #include "base/mark.h"
 #include "front/resp/commands/client_admin.h"
+#include "front/resp/commands/config_change.h"
 #include "front/resp/commands/info.h"
 #include "front/resp/commands/publish.h"
 #include "front/resp/handlers.h"
@@ -26,6 +27,7 @@ static const struct task {
     bool (*applies)(const struct call *call); /* NULL = always. */
 } tasks[CMD_LIMIT] = {
     [CMD_CLIENT] = {start_client_admin, client_admin_covers_cluster},
+    [CMD_CONFIG] = {start_config_change, config_sets_notifications},
     [CMD_FLUSHDB] = {.start = start_flush},
     [CMD_FUNCTION] = {.start = start_function},
     [CMD_INFO] = {start_info, info_counts_keys},

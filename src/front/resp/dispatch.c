@@ -506,6 +506,7 @@ Q_NOINLINE static void serve_by_task(struct call *call)
     call->out = &resp->scratch;
     struct resp_task *task = NULL;
     const bool is_keyless = call->command->id == CMD_INFO || call->command->id == CMD_CLIENT ||
+                            call->command->id == CMD_CONFIG ||
                             strcmp(call->command->group, "pubsub") == 0;
     if (call_arity_fits(call) && halt_lets_pass(call) && (is_keyless || call_find_keyspace(call))) {
         task = call_start(call)(call);

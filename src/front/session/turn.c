@@ -7,6 +7,7 @@
 #include "front/pubsub/inbox.h"
 #include "front/pubsub/notifier.h"
 #include "front/resp/cluster/topology.h"
+#include "front/resp/commands/config_change.h"
 #include "front/resp/commands/pause.h"
 #include "front/resp/commands/swap.h"
 #include "front/resp/commands/swap_gate.h"
@@ -43,6 +44,7 @@ void front_turn(struct front *front)
     }
     topologies_turn(front, now_ms);
     notifiers_turn(front);
+    config_changes_turn(front);
     inbox_turn(front, now_ms);
     failover_turn(front, now_ms);
     pause_turn(front, now_ms);
