@@ -11,6 +11,7 @@
 #include "db/cross_shard/workspace_private.h"
 #include "db/machine/notify.h"
 #include "db/reply_outcome.h"
+#include "db/text/request_id.h"
 #include "db/transaction.h"
 
 /* A run takes no further member once it exceeds this script time, these work steps, or these bytes
@@ -29,6 +30,7 @@ struct group_run {
     size_t reply_bytes;
     int err;
     bool is_full;
+    bool has_run_id[2]; /* A member with a request id has run: without an owner, and with one. */
 };
 
 void workspace_group_deinit(struct workspace_group *group)
@@ -188,6 +190,15 @@ static void run_member(struct group_run *run, struct workspace_member *member)
     if (workspace->has_watch_failed && request_watches_absent_keys(&request)) {
         member->state = MEMBER_EXPELLED; /* The shards do not say whose watch has failed. */
         return;
+    }
+    if (request.request_id.size > 0) {
+        /* An id without an owner matches the same id with one, which only the shards can tell. */
+        const bool has_owner = request_id_owner(request.request_id).size > 0;
+        if (run->has_run_id[!has_owner]) {
+            member->state = MEMBER_DEFERRED;
+            return;
+        }
+        run->has_run_id[has_owner] = true;
     }
     const uint64_t rewind_count = machine->overlay.rewind_count;
     const uint32_t flushed = machine->overlay.hidden[0];

@@ -1,5 +1,6 @@
 /* Groups whose members are cancelled, stopped, or need a locked key or a shard that is down. */
 #include "db/cross_shard/messages.h"
+#include "db/text/request_id.h"
 #include "harness/root_world.h"
 #include "node/router/blocking/waits.h"
 #include "node/router/cross_shard/stats.h"
@@ -7,6 +8,8 @@
 #include "node/router/lifecycle.h"
 #include "node/router/request/router_state.h"
 #include "unit/node/router/caller.h"
+
+#include <stdio.h>
 
 #define CALLER_COUNT 4
 
@@ -146,6 +149,28 @@ TEST(a_refused_member_stops_its_followers_only_under_strict)
         EXPECT(node_says(&world, id, "MGET a b", i == 0 ? "1 1" : "3 3"));
     }
     close_all();
+}
+
+/* The cluster gets users, or is finalized, while the first try waits for its group. */
+TEST(a_retry_with_an_owner_does_not_run_beside_its_first_try_without_one)
+{
+    for (size_t first = 0; first < 2; first++) {
+        const node_id id = open_three_shards();
+        const struct env *env = world.places[id].node->ctx->env;
+        char ids[2][REQUEST_ID_OWNED_SIZE_MAX];
+        for (size_t i = 0; i < 2; i++) {
+            (void)snprintf(ids[i], sizeof ids[i], "%llu-same%s",
+                           (unsigned long long)env->wall_ms(env->context),
+                           i == 0 ? "" : ".someuser");
+        }
+        REQUIRE(request_id_owner(bytes_of_text(ids[1])).size > 0);
+        (void)caller_send(&callers[0], "MSET a 1 b 1");
+        const struct answer *try = caller_send_with_id(&callers[1], "MSET a 2 b 2", ids[first]);
+        const struct answer *retry = caller_send_with_id(&callers[2], "MSET a 3 b 3", ids[!first]);
+        EXPECT(answer_says(&world, try, "OK") && answer_says(&world, retry, "OK"));
+        EXPECT(node_says(&world, id, "MGET a b", "2 2"));
+        close_all();
+    }
 }
 
 /* Pipelines two writes between two transactions. Returns the number of groups that they took. */
