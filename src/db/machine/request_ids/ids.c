@@ -8,7 +8,7 @@
  * another fingerprint is refused. If either has none, the first reply is returned, as in release
  * 0.1.0.
  *
- * Each user has its own ids (db/text/request_id.h). Only id_store.c tells them apart.
+ * Each user has its own ids (db/text/request_id.h). id_store.c tells them apart.
  */
 #include "base/check.h"
 #include "base/err.h"
@@ -299,9 +299,16 @@ int ids_take(struct machine *machine, struct bytes row_key, struct bytes reply)
         return Q_EPROTO;
     }
     const uint16_t slot = (uint16_t)(row_key.data[5] << 8 | row_key.data[6]);
-    const struct id_key key =
-        id_key_of(slot, bytes_of(row_key.data + prefix, row_key.size - prefix));
-    if (key.name.size == 0 || key.id.size > REQUEST_ID_OWNED_SIZE_MAX) {
+    uint8_t room[REQUEST_ID_OWNED_SIZE_MAX];
+    struct writer id = writer_of(room, sizeof room);
+    write_bytes(&id, bytes_of(row_key.data + prefix, row_key.size - prefix));
+    /* The row of an id's first user begins with the owner. Here, another user may be the first. */
+    if (reply.size > REQUEST_ID_OWNER_SIZE && reply.data[0] == REQUEST_ID_OWNER_MARK) {
+        write_bytes(&id, bytes_of(reply.data, REQUEST_ID_OWNER_SIZE));
+        reply = bytes_of(reply.data + REQUEST_ID_OWNER_SIZE, reply.size - REQUEST_ID_OWNER_SIZE);
+    }
+    const struct id_key key = id_key_of(slot, bytes_of(room, writer_size(&id)));
+    if (id.failed || key.name.size == 0) {
         return Q_EPROTO;
     }
     struct value there;

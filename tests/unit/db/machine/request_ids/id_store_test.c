@@ -1,5 +1,6 @@
 /* db/machine/request_ids/id_store and id_page: request ids in pages and in rows. */
 #include "base/prng.h"
+#include "db/machine/machine_private.h"
 #include "db/machine/request_ids/id_page.h"
 #include "db/text/request_id.h"
 #include "unit/db/bench.h"
@@ -207,4 +208,43 @@ TEST(users_have_their_own_ids_and_an_id_without_a_user_matches_in_both_orders)
         }
         bench_close(&bench);
     }
+}
+
+/* Copies the rows of ids, as a reshard does. */
+static void copy_ids(struct bench *source, struct bench *target)
+{
+    REQUIRE(machine_commit(&source->machine) == Q_OK);
+    struct storage_key from;
+    struct storage_key to;
+    storage_key_space(&from, 1, SPACE_ID);
+    storage_key_space(&to, 1, SPACE_ID_ORDER);
+    const struct engine_ops *ops = source->engine->ops;
+    struct engine_iterator *iterator =
+        ops->iterator_new(source->engine, NULL, storage_key_bytes(&from), storage_key_bytes(&to));
+    while (ops->iterator_next(iterator)) {
+        REQUIRE(ids_take(&target->machine, ops->iterator_key(iterator),
+                         ops->iterator_value(iterator)) == Q_OK);
+    }
+    ops->iterator_free(iterator);
+}
+
+/* On a ring, the keys of one hash slot can be in several shards. */
+TEST(a_reshard_keeps_the_id_of_a_user_although_another_has_it_in_the_target)
+{
+    struct bench source;
+    struct bench target;
+    bench_open(&source);
+    bench_open(&target);
+    const uint64_t ms = source.ms;
+    EXPECT(count(&source, ms, 0, 0, 0) == 1);
+    EXPECT(count_as(&source, ms, "ann", 0) == 1 && count_as(&source, ms, "cy", 0) == 2);
+    EXPECT(count_as(&target, ms, "bob", 0) == 1);
+    for (int round = 0; round < 2; round++) {
+        copy_ids(&source, &target);
+        EXPECT(stored_rows(&target) == 4);
+    }
+    EXPECT(count_as(&target, ms, "ann", 0) == 1 && count_as(&target, ms, "cy", 0) == 2);
+    EXPECT(count_as(&target, ms, "bob", 0) == 1);
+    bench_close(&source);
+    bench_close(&target);
 }
