@@ -264,8 +264,10 @@ void directory_turn(struct directory *directory)
         directory->anonymous = NULL;
         initial_admin_turn(directory->initial, map);
     } else if (is_outdated && map != NULL) {
-        directory->awaits_members = false;
         follow_map(directory, map);
+    }
+    if (directory->awaits_members && map != NULL) {
+        initial_admin_await_members(directory->initial);
     }
     if (!had_map) {
         wake_waiting(directory);

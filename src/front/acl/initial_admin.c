@@ -106,18 +106,6 @@ static void propose(struct initial_admin *initial, const struct cluster_map *map
     router_change_map(initial->directory->front->node->router, &initial->proposal, &command, 0);
 }
 
-static void await_members(struct initial_admin *initial)
-{
-    char why[CLOSING_WHY_SIZE];
-    const int err = closing_check(&initial->closing, initial->directory, why);
-    initial->directory->awaits_members = err != Q_OK;
-    if (err == Q_EUNAVAILABLE) {
-        log_event(LOG_WARN, "admin_refused",
-                  "reason=\"%s. Until then the cluster stays open, and this node serves nobody\"",
-                  why);
-    }
-}
-
 struct initial_admin *initial_admin_new(struct directory *directory, struct bytes password)
 {
     Q_CHECK(password.size > 0 && password.size <= PASSWORD_SIZE_MAX);
@@ -155,9 +143,6 @@ void initial_admin_turn(struct initial_admin *initial, const struct cluster_map 
         hasher->start(hasher->context, &initial->job);
         return; /* The gate is made after this first turn, and may set `awaits_members`. */
     }
-    if (map != NULL && initial->directory->awaits_members) {
-        await_members(initial);
-    }
     if (map == NULL || initial->is_proposing || initial->directory->awaits_members ||
         (map->user_count > 0 && initial->admin.record.password_count == 0)) {
         return;
@@ -165,6 +150,20 @@ void initial_admin_turn(struct initial_admin *initial, const struct cluster_map 
     if (map->users_changed != initial->made_for ||
         directory_now_ms(initial->directory) >= initial->retry_at_ms) {
         propose(initial, map);
+    }
+}
+
+void initial_admin_await_members(struct initial_admin *initial)
+{
+    struct directory *directory = initial->directory;
+    const struct user *of_default = directory_find(directory, bytes_of_text(USER_DEFAULT));
+    const bool is_closed = of_default != NULL && !closing_leaves_open(of_default);
+    char why[CLOSING_WHY_SIZE];
+    const int err = is_closed ? Q_OK : closing_check(&initial->closing, directory, why);
+    directory->awaits_members = err != Q_OK;
+    if (err == Q_EUNAVAILABLE) {
+        log_event(LOG_WARN, "admin_refused", "reason=\"%s. Until then the cluster stays open%s\"",
+                  why, of_default == NULL ? ", and this node serves nobody" : "");
     }
 }
 

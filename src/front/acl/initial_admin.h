@@ -34,6 +34,9 @@ void initial_admin_free(struct initial_admin *initial);
 bool initial_admin_is_needed(const struct cluster_map *map);
 /* Call once per turn while initial_admin_is_needed. */
 void initial_admin_turn(struct initial_admin *initial, const struct cluster_map *map);
+/* Call once per turn while the directory's `awaits_members` is set and the node has a map. Clears
+ * it once all members are up, or the users close the cluster anyway. */
+void initial_admin_await_members(struct initial_admin *initial);
 /* Returns the provisional `admin`, who can read the node's status until the map has users. Valid as
  * long as `initial`. */
 const struct user *initial_admin_user(const struct initial_admin *initial);

@@ -182,7 +182,8 @@ static bool may_have_certificates(struct user_change *change, const struct clust
 static bool may_close(struct user_change *change, const struct cluster_user *record)
 {
     const struct directory *directory = change->directory;
-    if (strcmp(record->name, USER_DEFAULT) != 0 || directory->initial != NULL) {
+    if (strcmp(record->name, USER_DEFAULT) != 0 ||
+        (directory->initial != NULL && !directory->awaits_members)) {
         return true;
     }
     struct user changed;

@@ -633,7 +633,7 @@ int gate_new(const struct gate_host *host, struct gate **out_gate, char *error, 
     /* A member of an open cluster has been restarted with a password file. */
     directory->awaits_members = initial != NULL && !directory->has_token && gate->has_map &&
                                 map_of(gate)->node_count > 1 && !gate->guard.has_secret &&
-                                !host->demands_tls && initial_admin_is_needed(map_of(gate));
+                                !host->demands_tls;
     const uint64_t now_ms = directory_now_ms(host->front->directory);
     follow_map(gate, now_ms);
     follow_time(gate, now_ms);

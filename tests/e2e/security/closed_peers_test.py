@@ -272,6 +272,28 @@ def refused_closing():
         nodes.expect_member(3)
 
 
+@case("a password file beside a stored open `default` makes no secret while a member is down")
+def stored_default():
+    with Nodes(3) as nodes:
+        nodes.found()
+        with Resp(nodes.resp(2), WAIT_S) as client:
+            for user, *rules in (("admin", f">{PASSWORD}"), ("default", "nopass", "-keys")):
+                wait_until(lambda: client.command("ACL", "SETUSER", user, "on", "~*", "+@all",
+                                                  *rules) == "OK", WAIT_S, user)
+        nodes.processes[3].kill()
+        nodes.processes[2].stop()
+        nodes.start(2, admin_password_file=file_with(PASSWORD))
+        nodes.wait_for_log(2, "event=(admin_refused .*node 3 is down|peer_secret_waits)")
+        nodes.must(2, "SET", "card", 0)
+        for node in (1, 2):
+            expect(not (nodes.data_directory(node) / "secret").exists(), "it has a secret")
+        with nodes.admin(2) as client:
+            contains(str(client.command("ACL", "SETUSER", "default", "off")), "node 3 is down")
+        nodes.start(3)
+        nodes.wait_settled([2])
+        nodes.expect_member(2)
+
+
 @case("while a member is down, the others demand the secret, which no address of a stranger gets")
 def unsettled():
     with Nodes(3) as nodes:
