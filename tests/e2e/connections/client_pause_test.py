@@ -154,6 +154,37 @@ def in_transaction():
             equal(writer.read(), 2)
 
 
+@case("CLIENT PAUSE in a pipeline waits for the writes before it, and holds those behind it")
+def in_pipeline():
+    pause, incr = encode("CLIENT", "PAUSE", 600000, "WRITE"), encode("INCR", "piped")
+    queued = encode("MULTI") + pause + encode("EXEC")
+    with ours(1) as operator, ours(2) as client:
+        for commands, replies in ((pause, ["OK"]), (queued, ["OK", "QUEUED", ["OK"]])):
+            operator.ok("DEL", "piped")
+            client.send(incr + encode("EVAL", SPIN, 1, "piped", 0.1) + commands + incr)
+            equal([client.read() for _ in range(2 + len(replies))], [1, 2, *replies])
+            expect(is_held(client))
+            equal(operator.ok("GET", "piped"), b"2")
+            operator.ok("CLIENT", "UNPAUSE")
+            equal(client.read(), 3)
+
+
+@case("CLIENT PAUSE does not wait for a write that is behind a blocked command")
+def behind_blocked():
+    with ours(2) as operator, ours(2) as worker:
+        for words in (("BLPOP", "idle", 0), ("BLPOP", "idle", "idle2", "idle3", 0),
+                      ("XREAD", "BLOCK", 0, "STREAMS", "idle", "$")):
+            operator.ok("DEL", "behind")
+            worker_id = worker.ok("CLIENT", "ID")
+            worker.send(encode(*words) + encode("INCR", "behind"))
+            wait_until(lambda: b"blocked_clients:1" in operator.ok("INFO", "clients"), LIMIT_S,
+                       "it blocks")
+            with paused(operator):
+                equal([operator.ok("CLIENT", "UNBLOCK", worker_id), worker.read()], [1, None])
+                expect(is_held(worker))
+            equal(worker.read(), 1)
+
+
 @case("a node that restarts during a pause learns of it, and of its end")
 def restart():
     with ours(1) as operator:
