@@ -40,27 +40,30 @@ void adapt_to_element(struct reply_item *head, struct reader *rest)
     }
 }
 
-void adapt_to_frequency(struct reply_item *head, struct reader *rest)
+static void adapt_to_recorded(struct reply_item *head, struct reader *rest, const char *error)
 {
     adapt_zero_to_nil(head, rest);
     if (head->kind == REPLY_INTEGER && head->integer >= EXISTS_NUMBER_BASE) {
         head->integer -= EXISTS_NUMBER_BASE;
     } else if (head->kind == REPLY_INTEGER) {
-        *head = (struct reply_item){
-            .kind = REPLY_ERROR,
-            .bytes = bytes_of_text("ERR access frequency is not tracked: it needs an LFU eviction "
-                                   "policy that covers the key, and a read at the leader")};
+        *head = (struct reply_item){.kind = REPLY_ERROR, .bytes = bytes_of_text(error)};
     }
 }
 
-/* OBJECT IDLETIME is 0 where reads are not recorded. Reporting the time since the last write would
- * make a cleanup job delete keys that are in use. */
+void adapt_to_frequency(struct reply_item *head, struct reader *rest)
+{
+    adapt_to_recorded(head, rest,
+                      "ERR access frequency is not tracked: it needs an LFU eviction policy that "
+                      "covers the key, and a read at the leader");
+}
+
+/* OBJECT IDLETIME is refused where reads are not recorded. With 0, a cleanup job would keep idle
+ * keys; with the time since the last write, it would delete keys that are in use. */
 void adapt_to_idle_time(struct reply_item *head, struct reader *rest)
 {
-    adapt_zero_to_nil(head, rest);
-    if (head->kind == REPLY_INTEGER) {
-        head->integer = head->integer > EXISTS_NUMBER_BASE ? head->integer - EXISTS_NUMBER_BASE : 0;
-    }
+    adapt_to_recorded(head, rest,
+                      "ERR idle time is not tracked: it needs an eviction policy that covers the "
+                      "key, and a read at the leader");
 }
 
 void adapt_to_map(struct reply_item *head, struct reader *rest)

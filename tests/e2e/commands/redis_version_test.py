@@ -189,7 +189,7 @@ def additions():
                            lines("""BLPOP none l 0; BRPOPLPUSH l m 0; BLMOVE none m LEFT LEFT 0
                                BZPOPMIN z 0; BZPOPMAX z 0; HSCAN h 0 NOVALUES""")),
                          ("EVAL", "local t = os.clock() while os.clock() == t do end return 1", 0)])
-        equal(client.ok("OBJECT", "IDLETIME", "h"), 0)
+        contains(str(client.command("OBJECT", "IDLETIME", "h")), "idle time is not tracked")
 
 
 @case("XREAD and XREADGROUP with BLOCK answer a script at once, on one shard and on eight")

@@ -108,7 +108,7 @@ def _():
         quorate(cluster, "keyspace", "alter", "default", "--eviction", "noeviction", "--quota", 0)
         wait_until(lambda: isinstance(client.command("OBJECT", "FREQ", pair.key), Error), 30,
                    "the shard has no policy")
-        equal(client.ok("OBJECT", "IDLETIME", pair.key), 0)
+        expect(isinstance(client.command("OBJECT", "IDLETIME", pair.key), Error), "an idle time")
 
 
 if __name__ == "__main__":

@@ -86,7 +86,9 @@ TEST(a_logged_transaction_does_not_see_the_record)
     (void)line_run(&c.bench, "set k v");
     c.bench.ms += 7000;
     c.bench.machine.meter.is_in_entry = true;
-    EXPECT(says(&c, "object idletime k", ":0"));
+    EXPECT(says(&c, "object idletime k",
+                "-ERR idle time is not tracked: it needs an eviction policy that covers the key, "
+                "and a read at the leader"));
     cache_close(&c);
 }
 
