@@ -7,8 +7,8 @@ import os
 import signal
 
 import e2e_path  # noqa: F401
-from harness import (STEADY_LEADERS, Dev, Error, Resp, Serve, case, contains, encode, equal, expect,
-                     main, wait_until)
+from harness import (QUORATE, STEADY_LEADERS, Dev, Error, Resp, Serve, case, contains, encode,
+                     equal, expect, main, run, wait_until)
 
 WAIT_S = 60
 dev = Dev(3, options=["--", "--shards", "1", *STEADY_LEADERS, "--value-size-max", str(2 << 20)])
@@ -209,6 +209,25 @@ def disconnected_node():
                        "node 3 is gone")
             refused(client, "OUTCOMEUNKNOWN - node 3", "CLIENT", "PAUSE", 1, "WRITE")
             client.ok("CLIENT", "UNPAUSE")
+
+
+@case("INFO keyspace does not show a database as empty while a shard is silent")
+def silent_shard():
+    with Serve(3, ["--request-timeout-ms", 2000]) as cluster:
+        for node in cluster.all_nodes():
+            cluster.start(node, listener="name=plain,mode=standalone,"
+                                         f"listen=127.0.0.1:{cluster.standalone(node)}")
+        cluster.wait_ready()
+        equal(run([QUORATE, "keyspace", "create", "thin", "--number", 1, "--rf", 1, "--shards", 3,
+                   "--http", f"127.0.0.1:{cluster.http(1)}"])[0], 0)
+        with Resp(cluster.standalone(1), WAIT_S) as client:
+            client.ok("SELECT", 1)
+            wait_until(lambda: client.command("SET", "k", 1) == "OK", WAIT_S, "a write")
+            wait_until(lambda: "db1:keys=1," in str(client.command("INFO", "keyspace")), WAIT_S,
+                       "the key is counted")
+            cluster.processes[3].kill()
+            refused(client, "TRYAGAIN", "INFO", "keyspace")
+            contains(client.ok("INFO"), "role:master")
 
 
 @case("INFO counts Lua's memory, the allocator's pages and the snapshots that a node has sent")

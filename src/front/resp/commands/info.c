@@ -22,7 +22,8 @@
 
 #include <inttypes.h>
 
-/* Clients send INFO when they connect, so it waits only briefly for a remote shard. */
+/* Clients send INFO when they connect, so it waits only briefly for a remote shard, unless the
+ * counts are all that it is asked for. */
 #define COUNT_WAIT_MS 250
 
 /* Extra bit in a set of sections: `keyspaces` was requested, which is the section `keyspace` with
@@ -609,6 +610,7 @@ struct census {
     struct session *session;
     keyspace_id selected;
     uint32_t sections;
+    bool needs_all;    /* The reply has only counts, and a missing one would read as 0. */
     size_t open_count; /* Pending requests, plus one while they are being submitted. */
     size_t count;
     struct key_count counts[];
@@ -624,7 +626,15 @@ static void close_one(struct census *census)
                             .counts = census->counts,
                             .count_count = census->count};
     struct buf out = {0};
-    print_report(census->session, &report, census->base.slot->protocol, &out);
+    bool is_complete = true;
+    for (size_t i = 0; i < census->count; i++) {
+        is_complete &= census->counts[i].is_known;
+    }
+    if (is_complete || !census->needs_all) {
+        print_report(census->session, &report, census->base.slot->protocol, &out);
+    } else {
+        resp_print_error_format(&out, "TRYAGAIN", "a shard has not given its count of keys");
+    }
     resp_task_ended(&census->base, buf_bytes(&out));
     buf_deinit(&out);
     heap_free(census);
@@ -660,7 +670,7 @@ static void run(struct resp_task *base)
                                                            .keyspace = count->keyspace,
                                                            .a = DBSIZE_AT_ONCE},
                                                .slots = topology_slots(census->session->resp),
-                                               .timeout_ms = COUNT_WAIT_MS,
+                                               .timeout_ms = census->needs_all ? 0 : COUNT_WAIT_MS,
                                                .done = on_count,
                                                .owner = census};
         router_submit(census->session->front->node->router, &count->request);
@@ -694,6 +704,8 @@ struct resp_task *start_info(struct call *call)
     census->session = call->resp->session;
     census->selected = call->resp->keyspace;
     census->sections = sections_of(call);
+    census->needs_all = census->session->listener->mode != LISTENER_CLUSTER &&
+                        census->sections == sections_named(bytes_of_text("KEYSPACE"));
     for (size_t i = 0; i < count; i++) {
         const struct cluster_keyspace *keyspace = node_keyspace_at(ctx, i);
         if (keyspace->number != CLUSTER_NUMBER_NONE && keyspace->engine == CLUSTER_ENGINE_RAFT) {
