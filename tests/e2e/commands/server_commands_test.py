@@ -199,7 +199,7 @@ def silent_node():
         refused(client, "node 3 does not answer", "CLIENT", "KILL", "TYPE", "PUBSUB")
 
 
-@case("CLIENT PAUSE names a node that is disconnected")
+@case("CLIENT PAUSE and UNPAUSE name a node that is disconnected")
 def disconnected_node():
     with Serve(3) as cluster:
         cluster.start_all()
@@ -207,8 +207,9 @@ def disconnected_node():
         with Resp(cluster.resp(1), WAIT_S) as client:
             wait_until(lambda: cluster.status(1)["nodes"][2]["state"] == "unreachable", WAIT_S,
                        "node 3 is gone")
-            refused(client, "OUTCOMEUNKNOWN - node 3", "CLIENT", "PAUSE", 1, "WRITE")
-            client.ok("CLIENT", "UNPAUSE")
+            refused(client, "OUTCOMEUNKNOWN - node 3", "CLIENT", "PAUSE", 600000, "WRITE")
+            refused(client, "OUTCOMEUNKNOWN - node 3", "CLIENT", "UNPAUSE")
+            client.ok("PUBLISH", "released", 1)
 
 
 @case("INFO keyspace does not show a database as empty while a shard is silent")

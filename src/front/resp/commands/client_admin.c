@@ -392,7 +392,8 @@ static void on_answer(struct broadcast *broadcast, struct bytes answer)
 }
 
 /* Returns a node whose missing answer makes the reply incomplete, or NODE_NONE. A disconnected node
- * counts as stopped, except for CLIENT KILL, whose caller relies on its clients being closed. */
+ * counts as stopped, except for CLIENT KILL and UNPAUSE, whose caller relies on its clients being
+ * closed or released. */
 static node_id missing_node(const struct survey *survey)
 {
     const struct broadcast *broadcast = &survey->broadcast;
@@ -400,7 +401,8 @@ static node_id missing_node(const struct survey *survey)
     if (survey->names_one && is_found) {
         return NODE_NONE;
     }
-    const bool needs_all = survey->form.command == CMD_CLIENT_KILL;
+    const bool needs_all =
+        survey->form.command == CMD_CLIENT_KILL || survey->form.command == CMD_CLIENT_UNPAUSE;
     return broadcast->silent == NODE_NONE && needs_all ? broadcast->disconnected
                                                        : broadcast->silent;
 }
