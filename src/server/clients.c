@@ -446,6 +446,7 @@ int server_open_listeners(struct server *server, char *error, size_t error_size)
         listener->front->names_redis = config->names_redis;
         listener->front->unix_path = config->unix_path[0] != '\0' ? config->unix_path : NULL;
         listener->front->unix_mode = config->unix_mode;
+        listener->front->host = config->listen.host;
         (void)snprintf(listener->front->name, sizeof listener->front->name, "%s", config->name);
         if (server->endpoint != NULL) {
             listener->front->shared_port = server->place.process->listeners[i].listen.port;

@@ -83,6 +83,7 @@ struct front_listener {
     bool names_redis;   /* hello=redis. */
     uint16_t unix_mode; /* Permissions of the Unix socket. */
     const char *unix_path; /* The Unix socket. Borrowed; NULL = none. */
+    const char *host;      /* The address that it listens on. Borrowed; NULL = unknown. */
     /* Counters since startup. */
     uint64_t requests;  /* Handed to the node. */
     uint64_t forwarded; /* Requests that were forwarded to another node. */

@@ -142,6 +142,7 @@ def settings():
             equal(client.command("CONFIG", "SET", name, value) == "OK", not is_security, str(name))
         contains(str(client.command("CONFIG", "SET", "hz", 11)), "does not use")
         equal(as_map(ours)[b"cluster-enabled"], b"no")
+        equal(as_map(ours)[b"bind"], b"127.0.0.1")
     with Resp(dev.resp(1)) as client:
         equal(client.ok("CONFIG", "GET", "cluster-enabled")[1], b"yes")
 

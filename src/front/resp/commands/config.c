@@ -137,6 +137,11 @@ static const char *set_acl_log_max(struct draft *draft, struct bytes text)
                                                   : NULL;
 }
 
+static void get_bind(const struct front *front, struct buf *out)
+{
+    buf_append_text(out, front->listeners[0].host != NULL ? front->listeners[0].host : "");
+}
+
 /* Prints one more than the highest number that SELECT accepts. Not all lower numbers need exist. */
 static void get_databases(const struct front *front, struct buf *out)
 {
@@ -289,6 +294,14 @@ static const char DURABLE[] = "every write is durable before it is acknowledged"
 static const char NO_ROLES[] = "every node takes writes, and a majority stores them";
 static const char BY_FLAG[] = "it is a flag, environment variable or file of `quorate serve`";
 
+/* Refuses the current value too; see security_refusal. */
+static const char *refuse_bind(struct draft *draft, struct bytes text)
+{
+    (void)draft;
+    (void)text;
+    return BY_FLAG;
+}
+
 static const struct setting {
     const char *name;
     const char *value; /* NULL = call `get`. */
@@ -301,6 +314,7 @@ static const struct setting {
     {"acllog-max-len", .get = get_acl_log_max, .set = set_acl_log_max},
     {"appendfsync", .value = "always", .why_fixed = DURABLE},
     {"appendonly", .value = "yes", .why_fixed = DURABLE},
+    {"bind", .get = get_bind, .set = refuse_bind},
     {"databases", .get = get_databases, .why_fixed = "use `quorate keyspace create`"},
     {"dir", .get = get_dir, .why_fixed = BY_FLAG},
     {"latency-monitor-threshold", .get = get_latency_threshold, .set = set_latency_threshold},
@@ -467,8 +481,8 @@ static const char *security_refusal(const char *name)
     if (strcmp(name, "requirepass") == 0) {
         return "use ACL SETUSER default";
     }
-    const bool is_of_listener = strcmp(name, "bind") == 0 || strcmp(name, "protected-mode") == 0 ||
-                                strncmp(name, "tls-", 4) == 0;
+    const bool is_of_listener =
+        strcmp(name, "protected-mode") == 0 || strncmp(name, "tls-", 4) == 0;
     return is_of_listener ? BY_FLAG : NULL;
 }
 

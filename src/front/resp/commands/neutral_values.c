@@ -62,7 +62,6 @@ const struct neutral_setting neutral_settings[] = {
     {"auto-aof-rewrite-percentage", "100"},
     {"bgsave-cpulist", ""},
     {"bgsave_cpulist", ""},
-    {"bind", ""},
     {"bind-source-addr", ""},
     {"bio-cpulist", ""},
     {"bio_cpulist", ""},
