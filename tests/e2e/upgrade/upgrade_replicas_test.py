@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-# takes: 25 s
+# takes: 35 s
 # time limit: 1500 s
 """Release 0.7.0 did not record how many replicas were wanted, so its keyspaces get three."""
 import json
@@ -64,6 +64,27 @@ def grown():
         wait_settled(cluster)
         cluster.lose(1)
         cluster.expect_filled(2, [0, 1, 2])
+
+
+@case("release 0.7.0 opens the leaderless replicas that were added before finalizing")
+def added_replicas():
+    with Growing(3, is_released=True) as cluster:
+        cluster.found()
+        cluster.add(2, 3)
+        cluster.tool("keyspace", "create", "loose", "--engine", "leaderless", "--level", "quorum",
+                     "--shards", 3, "--rf", 1, "--number", 1)
+        cluster.fill([1])
+        for node in (1, 2):
+            restart(cluster, node, is_released=False)
+        cluster.tool("keyspace", "alter", "loose", "--rf", 3)
+        wait_settled(cluster)
+        cluster.fill([1])
+        for node in (1, 2):
+            restart(cluster, node, is_released=True)
+        wait_settled(cluster)
+        equal(cluster.factors()["loose"], (3, None))
+        cluster.lose(3)
+        cluster.expect_filled(1, [1])
 
 
 @case("a single node and its backup get three replicas when they get the nodes")
