@@ -8,6 +8,7 @@
  */
 #include "base/err.h"
 #include "compat/common/node/map_rebuild.h"
+#include "core/cluster/planner/last_replica.h"
 #include "core/cluster/zones.h"
 #include "node/control/membership/epoch_fence.h"
 #include "node/groups/groups.h"
@@ -251,6 +252,20 @@ static bool is_out_of_room(const struct fleet *fleet,
     return replica != NULL && departed_count(shard, &replica->core.applied) > DEPARTED_MAX;
 }
 
+/* Whether the shard has a leaving replica whose machine is gone, while the map cannot know that its
+ * disk is gone too. Only such a replica may block a move. */
+static bool awaits_leaver(const struct fleet *fleet, const struct cluster_shard *shard)
+{
+    for (size_t i = 0; i < shard->abandoned.count; i++) {
+        const struct cluster_node *leaver = cluster_map_node(fleet->map, shard->abandoned.nodes[i]);
+        if (leaver != NULL && fleet_place_of(fleet, leaver->id) == NODE_NONE &&
+            !cluster_node_is_lost(leaver) && !cluster_node_has_successor(fleet->map, leaver)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Restarts the members with --removed-wait-ms 0, as the warning `removal_blocked` asks. */
 static bool unblock_removal(struct fleet *fleet)
 {
@@ -260,7 +275,7 @@ static bool unblock_removal(struct fleet *fleet)
         for (node_id place = 1; place <= SIM_NODES_MAX; place++) {
             is_blocked = is_blocked || is_out_of_room(fleet, place, &shard);
         }
-        if (!is_blocked || fleet_count_lost(fleet, &shard.abandoned) == 0) {
+        if (!is_blocked || !awaits_leaver(fleet, &shard)) {
             continue;
         }
         fleet_trace(fleet, "operator: the writes of removed nodes are given up");
