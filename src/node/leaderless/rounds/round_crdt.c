@@ -345,8 +345,10 @@ bool crdt_store_write(struct round *round,
         Q_MARK(LEADERLESS_COVERED);
         cover_write(&gap, record->version.dot, round->op->has_context, &w);
     }
-    /* The reply reflects every write in the value, so the client depends on them all. */
-    for (size_t i = 0; is_addition && i < held.seen.count; i++) {
+    /* The client depends on every write in the value: an addition's reply reflects them all, and
+     * the delta of a SET or DEL leaves out what they have removed. */
+    const bool depends = is_addition || held.covers.size > 0 || crdt_size_of(&held).tombstones > 0;
+    for (size_t i = 0; depends && i < held.seen.count; i++) {
         token_need(&round->token, replica->group, held.seen.entries[i]);
     }
     record->is_merged = true;

@@ -153,8 +153,9 @@ static bool begin_write(struct round *round,
     if (written == WRITTEN) {
         round->is_begun = true;
         round->request->maybe_executed = true; /* The request can no longer be refused. */
-        /* Only these writes add to the token. The client has the other entries already. */
-        if (!round->is_addition && round->copy.kind == COPY_NONE) {
+        /* Only copies and CRDT deltas add to the token. The client has the other entries. */
+        if (round->copy.kind == COPY_NONE &&
+            !leaderless_record_merges(payload_bytes(round->record))) {
             round->token.exact_count = 0;
             round->token.others_count = 0;
         }

@@ -115,6 +115,27 @@ TEST(a_quorum_write_covers_what_a_quorum_acknowledged_to_other_clients)
     }
 }
 
+/* Node 3 gets the second removal, which finds nothing left to remove, before the first. */
+TEST(a_client_reads_its_removal_of_what_another_has_just_removed)
+{
+    static const struct command additions[] = {{OP_SADD, {"m"}, 0}, {OP_HSET, {"f", "v"}, 0}};
+    const struct command deletion = {OP_DEL, {NULL}, 0};
+    for (size_t i = 0; i < 2; i++) {
+        struct token token = {0};
+        open_cluster();
+        answer.request.token = &token;
+        (void)run(1, LEVEL_ALL, "key", additions[i]);
+        answer.request.token = NULL;
+        world_cut(&world, 1, 3, true);
+        REQUIRE(is(run(1, LEVEL_QUORUM, "key", deletion), "1"));
+        answer.request.token = &token;
+        REQUIRE(is(run(2, LEVEL_CAUSAL, "key", deletion), "0"));
+        root_run_for(&world, 10);
+        EXPECT(is(run(3, LEVEL_CAUSAL, "key", (struct command){OP_EXISTS, {NULL}, 0}), "0"));
+        loose_close();
+    }
+}
+
 static void heal(void)
 {
     loose_cut_off(3, false);
