@@ -79,6 +79,18 @@ static void change(struct bytes input)
     use();
 }
 
+/* Lets a single command meet the hold of a SWAPDB. */
+static void hold_keyspaces(void)
+{
+    const struct cluster_command command = {
+        .kind = CLUSTER_COMMAND_HOLD,
+        .made_for = map.keyspaces[1].changed,
+        .keyspace = {.id = map.keyspaces[0].id, .number = map.keyspaces[1].number},
+        .partner = map.keyspaces[1].id};
+    struct cluster_answer answer;
+    Q_CHECK(cluster_map_apply(&map, &command, &answer) == Q_OK);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 /* The first byte says what the rest is. */
@@ -114,6 +126,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         merge(input);
     } else {
         map.cluster_version = data[0] > 2 ? CLUSTER_VERSION_MAX : map.cluster_version;
+        if (data[0] >= 128) {
+            hold_keyspaces();
+        }
         change(input);
     }
     return 0;

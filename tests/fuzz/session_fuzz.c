@@ -3,6 +3,8 @@
  * The input is served once in one piece by a node that answers at once, and once in random pieces
  * by a node that answers late and in random order: the client must read the same bytes. (Except
  * where a command tells sizes of buffers or what is in flight.)
+ *
+ * An input that begins with SWAP_TAG is instead a question of SWAPDB, to a node that has a hold.
  */
 #include "base/check.h"
 #include "base/err.h"
@@ -11,6 +13,7 @@
 #include "db/reply.h"
 #include "db/transaction.h"
 #include "front/resp/commands/swap.h"
+#include "front/resp/commands/swap_gate.h"
 #include "front/session/session_private.h"
 #include "fuzz/session_replies.h"
 #include "harness/cluster_maps.h"
@@ -51,7 +54,7 @@ struct fake_node {
     struct node_request *open[OPEN_MAX];
     struct buf replies[OPEN_MAX];
     size_t open_count;
-    struct cluster_map *map;   /* Never changed. */
+    struct cluster_map *map;   /* The same in each conversation. */
     struct map_change *change; /* Waits for its answer, as does ... */
     struct node_invitation *invitation;
     struct backup_opening *opening;
@@ -589,6 +592,18 @@ static void converse(struct fake_node *node,
     Q_CHECK(node->open_count == 0 && front.session_count == 0);
 }
 
+static void ask_during_hold(struct fake_node *node, struct bytes question)
+{
+    static const struct env env = {.monotonic_ms = fixed_ms, .wall_ms = fixed_ms};
+    struct front front = {.node = fake_parts_init(&node->parts), .env = &env};
+    struct buf answer = {0};
+    node->map->keyspaces[0].held = node->map->version;
+    swap_gate_receive(&front, question, &answer);
+    node->map->keyspaces[0].held = 0;
+    Q_CHECK(buf_size(&answer) <= (question.size == 10 ? 1 : 0));
+    buf_deinit(&answer);
+}
+
 static bool tells_sizes(struct bytes written)
 {
     return memmem(written.data, written.size, "qbuf=", 5) != NULL ||
@@ -610,6 +625,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (node.map == NULL) {
         node.map = heap_alloc(sizeof *node.map);
         maps_init(node.map, 3, 0, 4, 3);
+    }
+    if (data[0] == SWAP_TAG) {
+        ask_during_hold(&node, bytes_of(data, size));
+        return 0;
     }
     prng_init(&node.prng, data[1]);
     node.answers_at_once = true;

@@ -116,3 +116,73 @@ TEST(a_swap_succeeds_only_if_it_is_the_one_that_ends_its_hold)
     }
     EXPECT(swap_count > 50);
 }
+
+TEST(the_commands_are_read_as_written_and_only_if_whole)
+{
+    static const enum cluster_command_kind kinds[] = {CLUSTER_COMMAND_HOLD, CLUSTER_COMMAND_SWAP,
+                                                      CLUSTER_COMMAND_RELEASE};
+    struct prng prng;
+    prng_init(&prng, 9);
+    for (size_t i = 0; i < 300; i++) {
+        struct cluster_command command = {.kind = kinds[i % 3], .made_for = prng_next(&prng)};
+        if (command.kind != CLUSTER_COMMAND_RELEASE) {
+            command.keyspace.id = (keyspace_id)prng_between(&prng, 1, 1000);
+            command.keyspace.number = (uint16_t)prng_below(&prng, CLUSTER_NUMBER_MAX + 1);
+            command.partner = command.keyspace.id + (keyspace_id)prng_between(&prng, 1, 1000);
+        }
+        struct writer w = writer_of(encoded, sizeof encoded);
+        cluster_command_write(&w, &command);
+        const size_t size = writer_size(&w);
+        struct cluster_command read;
+        EXPECT(cluster_command_read(bytes_of(encoded, prng_below(&prng, size)), &read) == Q_EPROTO);
+        EXPECT(cluster_command_read(bytes_of(encoded, size + 1), &read) == Q_EPROTO);
+        REQUIRE(cluster_command_read(bytes_of(encoded, size), &read) == Q_OK);
+        EXPECT(read.kind == command.kind && read.made_for == command.made_for &&
+               read.partner == command.partner && read.keyspace.id == command.keyspace.id &&
+               read.keyspace.number == command.keyspace.number);
+    }
+}
+
+/* Alters, reshards or drops a keyspace. Returns whether that changed the map. */
+static bool interfere(struct prng *prng, const struct cluster_keyspace *keyspace)
+{
+    static const enum cluster_command_kind kinds[] = {
+        CLUSTER_COMMAND_ALTER, CLUSTER_COMMAND_RESHARD, CLUSTER_COMMAND_DROP};
+    struct cluster_command command = {
+        .kind = kinds[prng_below(prng, 3)], .made_for = keyspace->changed, .keyspace = *keyspace};
+    command.keyspace.quota = prng_between(prng, 1, 1000) << 20;
+    if (command.kind == CLUSTER_COMMAND_RESHARD) {
+        command.keyspace.shard_count++;
+    }
+    return apply(&command) == Q_OK && answer.changed;
+}
+
+TEST(a_change_of_a_held_keyspace_prevents_the_swap_but_not_the_release)
+{
+    size_t prevented_count = 0;
+    for (uint64_t seed = 1; seed <= 60; seed++) {
+        struct prng prng;
+        prng_init(&prng, seed);
+        found(CLUSTER_VERSION_8);
+        const struct cluster_command hold = command_of(CLUSTER_COMMAND_HOLD);
+        REQUIRE(apply(&hold) == Q_OK);
+        const struct cluster_command swap = command_of(CLUSTER_COMMAND_SWAP);
+        const struct cluster_command release = command_of(CLUSTER_COMMAND_RELEASE);
+        create_like_first(2, "two");
+        bool is_disturbed = false;
+        for (uint64_t left = prng_below(&prng, 3); left > 0; left--) {
+            const struct cluster_keyspace keyspace =
+                map.keyspaces[prng_below(&prng, map.keyspace_count)];
+            is_disturbed |= interfere(&prng, &keyspace) && keyspace.held != 0;
+            REQUIRE(cluster_map_is_valid(&map) && follower.keyspaces[0].held == swap.made_for);
+        }
+        EXPECT((apply(&swap) == Q_OK) == !is_disturbed);
+        EXPECT(apply(&release) == Q_OK && answer.changed == is_disturbed);
+        EXPECT(follower.keyspaces[0].number == !is_disturbed);
+        for (size_t i = 0; i < follower.keyspace_count; i++) {
+            EXPECT(follower.keyspaces[i].held == 0);
+        }
+        prevented_count += is_disturbed;
+    }
+    EXPECT(prevented_count > 10 && prevented_count < 50);
+}

@@ -1,4 +1,5 @@
 /* SWAPDB through sessions, on a fake node with the databases 0, 1 and 2. */
+#include "base/prng.h"
 #include "front/resp/commands/swap.h"
 #include "front/resp/commands/swap_gate.h"
 #include "front/resp/session.h"
@@ -268,6 +269,34 @@ TEST(a_node_answers_only_for_the_hold_that_its_map_has)
     swap_gate_receive(&bench->front, bytes_of(question, sizeof question), &answer);
     EXPECT(buf_size(&answer) == 1);
     buf_deinit(&answer);
+    bench_free(bench);
+}
+
+TEST(of_random_questions_only_whole_ones_about_the_present_map_are_answered)
+{
+    struct bench *bench = open_bench();
+    hold_from_elsewhere(bench);
+    const uint64_t held = bench->node.map->version;
+    struct prng prng;
+    prng_init(&prng, 4);
+    size_t answered_count = 0;
+    for (size_t i = 0; i < 2000; i++) {
+        const uint8_t question = (uint8_t)prng_below(&prng, 8);
+        const uint64_t version = prng_below(&prng, held + 2) << (i % 8 == 0 ? 32 : 0);
+        const size_t size = prng_chance(&prng, 1, 2) ? 10 : prng_below(&prng, 19);
+        uint8_t message[18] = {SWAP_TAG, question};
+        struct writer w = writer_of(message + 2, 8);
+        write_u64(&w, version);
+        const bool is_about_hold = question == SWAP_IS_DRAINED || question == SWAP_IS_SETTLED;
+        const bool is_true = (is_about_hold && version == held) ||
+                             (question == SWAP_HAS_MAP && version > 0 && version <= held);
+        struct buf answer = {0};
+        swap_gate_receive(&bench->front, bytes_of(message, size), &answer);
+        EXPECT(buf_size(&answer) == (size == 10 && is_true ? 1 : 0));
+        answered_count += buf_size(&answer);
+        buf_deinit(&answer);
+    }
+    EXPECT(answered_count > 50);
     bench_free(bench);
 }
 
