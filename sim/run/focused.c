@@ -180,6 +180,22 @@ static void add_no_ops(struct sim_options *out)
     out->network.duplicate_ppm = 30000;
 }
 
+/* SWAPDB needs every node, so it seldom starts in a run with many faults. Here nearly all faults
+ * are those that the swapper aims at its swaps. */
+static void draw_swaps(struct sim_options *out, struct prng *prng)
+{
+    out->node_count = prng_chance(prng, 1, 4) ? 5 : 3;
+    out->replication = 3;
+    out->swapper = true;
+    out->switch_percent = 25;
+    out->client_count = 2;
+    out->operation_count = 400;
+    out->duration_us = 20 * SECOND;
+    out->network.delay_mean_us = draw_log_uniform(prng, 500, 3000);
+    out->fault_interval_us[FAULT_KILL] = 30 * SECOND;
+    out->fault_interval_us[FAULT_PARTITION] = prng_chance(prng, 1, 3) ? 30 * SECOND : 0;
+}
+
 bool focused_draw(struct sim_options *out)
 {
     struct prng prng;
@@ -199,6 +215,7 @@ bool focused_draw(struct sim_options *out)
     case 10: draw_repairs(out, &prng); return true;
     case 27: draw_forwarding(out, &prng); return true;
     case 29: draw_anti_entropy(out, &prng); return true;
+    case 46: draw_swaps(out, &prng); return true;
     default: return false;
     }
     features_draw_hot_path(out, out->seed);

@@ -11,6 +11,9 @@
 #define PAUSE_US (2 * MILLISECOND)
 /* After a fault they go on for this many times as long, and as slowly. */
 #define AFTER_FAULT 10
+/* From this swap on, a run without partitions kills the coordinator. That comes late, since no swap
+ * follows one whose outcome is unknown. */
+#define FIRST_ABANDONED 7
 
 /* ---- swapping ---- */
 
@@ -26,6 +29,13 @@ static void wake_readers(struct swap_db *swapper)
     }
 }
 
+static bool aims_at_coordinator(const struct world *world)
+{
+    return world->swapper.begun >= FIRST_ABANDONED &&
+           world->options.fault_interval_us[FAULT_KILL] != 0 &&
+           world->options.fault_interval_us[FAULT_PARTITION] == 0;
+}
+
 static void act_as_swapper(struct actor *actor)
 {
     struct swap_db *swapper = &actor->world->swapper;
@@ -38,7 +48,7 @@ static void act_as_swapper(struct actor *actor)
         swapper->begun++;
         swapper->eager_until_us = actor->world->now_us + EAGER_US;
         swapper->pause_us = PAUSE_US;
-        swapper->wants_fault = prng_chance(&actor->prng, 1, 3);
+        swapper->wants_fault = prng_chance(&actor->prng, 1, 3) || aims_at_coordinator(actor->world);
         wake_readers(swapper);
         wake_soon(&swapper->readers[SWAP_READERS]);
     } else if (actor->is_greeted) {
@@ -93,10 +103,13 @@ static void cut_off(struct world *world, node_id id, uint64_t takes_us)
 }
 
 /* Whether the node still has the hold, although the swap is committed. For every third swap, any
- * moment of the hold will do. */
+ * moment of the hold will do. So it does for a coordinator that is aimed at. */
 static bool is_exposed(const struct host *host)
 {
     const uint64_t held = host->front.swapping.held;
+    if (aims_at_coordinator(host->world)) {
+        return held != 0 && host->front.swapping.own != NULL;
+    }
     return held != 0 &&
            (host->world->maps.map->version > held || host->world->swapper.begun % 3 == 0);
 }
@@ -120,7 +133,8 @@ static void disturb_swap(struct actor *actor)
     if (world->options.fault_interval_us[FAULT_PARTITION] != 0) {
         cut_off(world, host->id, fault_draw_length(world));
     }
-    if (world->options.fault_interval_us[FAULT_KILL] != 0 && prng_chance(&actor->prng, 2, 3)) {
+    if (aims_at_coordinator(world) ||
+        (world->options.fault_interval_us[FAULT_KILL] != 0 && prng_chance(&actor->prng, 2, 3))) {
         sim_crash_process(host, false, prng_below(&actor->prng, 50 * MILLISECOND));
     }
 }
