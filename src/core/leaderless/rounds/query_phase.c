@@ -38,6 +38,10 @@ bool query_phase_has(const struct query_phase *round, node_id node)
 
 void query_phase_answered(struct query_phase *round, const struct query_answer *answer)
 {
+    if (round->answered_count == 0) {
+        round->common = *answer->applied;
+    }
+    vector_lower(&round->common, answer->applied);
     if (answer->map_version > round->map_version) {
         round->map_version = answer->map_version;
     }

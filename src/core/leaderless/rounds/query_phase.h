@@ -38,6 +38,7 @@ struct query_phase {
     bool wants_values;    /* Ask for values, not only versions. */
     hlc_time newest;      /* Time of the key's newest version in any answer. */
     struct vector seen;   /* The merged version vectors (V) of all answers. */
+    struct vector common; /* The writes that the V of every answer covers. */
     size_t answered_count;
     node_id answered[REPLICAS_MAX];
 };

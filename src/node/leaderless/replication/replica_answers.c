@@ -277,7 +277,13 @@ void leaderless_asked_to_confirm(struct leaderless_replica *replica,
                                  node_id from,
                                  const struct leaderless_message *question)
 {
-    if (vector_covers(&replica->core.applied, question->dot)) {
+    /* A whole CRDT value may hold other origins' writes that this replica lacks. */
+    bool is_covered = vector_covers(&replica->core.applied, question->dot);
+    if (is_covered && question->record.size > 0 && leaderless_record_merges(question->record)) {
+        const struct leaderless_record record = leaderless_record_of(question->record);
+        is_covered = leaderless_record_is_covered(&record, &replica->core.applied);
+    }
+    if (is_covered) {
         confirm_write(replica, from, question->request, question->dot);
     } else if (question->record.size > 0) {
         const struct leaderless_return answer_to = {from, question->request, 0};

@@ -200,6 +200,31 @@ static bool check_size(struct round *round,
     return true;
 }
 
+/* A delta leaves out what is already removed. Returns whether `held` has a removal that the write's
+ * level needs on more replicas than are known to have it. This node's own writes precede the delta
+ * in its stream. */
+static bool has_unconfirmed_removal(const struct round *round, const struct crdt *held)
+{
+    if (round->level < LEADERLESS_QUORUM) {
+        return false;
+    }
+    struct vector known = round->past_stage == QUERY_DONE ? round->past.common : (struct vector){0};
+    vector_raise_floor(&known, round->shards->stable.time);
+    (void)vector_raise(&known, (struct dot){UINT64_MAX, round->shards->ctx->self});
+    if (vector_dominates(&known, &held->seen)) {
+        return false;
+    }
+    struct reader r = reader_of(held->bytes);
+    struct crdt_entry entry;
+    while (crdt_next(&r, &entry)) {
+        if ((entry.is_gone || entry.kind == CRDT_ENTRY_COVER) &&
+            !vector_covers(&known, crdt_arrival(&entry))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool change_elements(struct round *round,
                             const struct crdt *held,
                             struct dot dot,
@@ -218,6 +243,8 @@ static bool change_elements(struct round *round,
     round->answer = (int64_t)(round_find_gap(round, round_replica(round), &gap)
                                   ? crdt_change_unseen(held, dot, &change, w)
                                   : crdt_change(held, dot, &change, w));
+    round->writes_back = change.is_removal && (size_t)round->answer < change.count &&
+                         has_unconfirmed_removal(round, held);
     heap_free(elements);
     const struct cluster_keyspace *keyspace = keyspace_of(round);
     return check_size(round, held, w,
@@ -339,6 +366,9 @@ bool crdt_store_write(struct round *round,
         crdt_replace(&held, &record->version, record->value, &w);
     } else if (!make_merge_delta(round, &held, record->version.dot, &w)) {
         return false;
+    }
+    if (!is_addition) {
+        round->writes_back = has_unconfirmed_removal(round, &held);
     }
     struct cover_gap gap;
     if (!is_addition && round_find_gap(round, replica, &gap)) {

@@ -53,6 +53,7 @@ struct round {
     bool awaits_turn;  /* It waits for an earlier request of its connection. */
     bool is_streamed;  /* Writes: durable here, and the stream was sent early. */
     bool has_replaced; /* Writes: the key had a value. */
+    bool writes_back;  /* CRDT writes: the peers must confirm the whole value, not the delta. */
     int64_t answer;    /* The integer reply of an operation on a CRDT value. */
     uint64_t sealed;   /* The replica's reshard seal (write stop), saved when it is freed. */
     struct write_copy copy;
@@ -64,7 +65,7 @@ struct round {
     hlc_time expires;
     hlc_time after; /* Writes: the timestamp must exceed this, from the context or query phase. */
     struct payload *record;  /* Writes: the record as logged. */
-    struct payload *whole;   /* CRDT writes: the stored value, once a joining replica needs it. */
+    struct payload *whole;   /* CRDT writes: the stored value, once a peer needs it. */
     uint64_t record_sent_ms; /* Writes: when it last went to a joining replica; 0 = never. */
     struct write_round write;
     enum query_stage past_stage;

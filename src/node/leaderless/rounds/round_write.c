@@ -104,7 +104,8 @@ static enum written write_once(struct round *round, struct leaderless_replica *r
     round->record = payload_ref(payload);
     leaderless_log_own_write(replica, payload, time, &answer_to);
     write_round_stamped(&round->write, (struct dot){time, shards->ctx->self});
-    if (awaited_level(round) >= LEADERLESS_QUORUM) {
+    /* A receipt confirms only the delta. */
+    if (awaited_level(round) >= LEADERLESS_QUORUM && !round->writes_back) {
         replica->awaited = time;
         round_await_receipts(round);
     }
@@ -167,13 +168,14 @@ static bool begin_write(struct round *round,
 
 /* Returns the record that brings the write to a replica ahead of its stream, or NULL. A CRDT delta
  * that is merged out of order would make the value claim the origin's earlier writes. So a joining
- * replica, which a quorum may need, gets the whole value instead, and any other gets nothing. */
+ * replica, which a quorum may need, gets the whole value instead, and any other gets nothing,
+ * unless the write relies on a removal that the replica may lack. */
 static const struct payload *record_for(struct round *round, const struct holder *holder)
 {
     if (!leaderless_record_merges(payload_bytes(round->record))) {
         return !holder->is_now || (round->copy.spreads && holder->is_live) ? round->record : NULL;
     }
-    if (holder->is_now || !holder->is_next) {
+    if (!round->writes_back && (holder->is_now || !holder->is_next)) {
         return NULL;
     }
     if (round->whole == NULL) {

@@ -136,6 +136,34 @@ TEST(a_client_reads_its_removal_of_what_another_has_just_removed)
     }
 }
 
+/* Only nodes 1 and 2 of five have the first removal, and they are cut off after the second. */
+TEST(a_quorum_removal_spreads_the_removal_that_it_finds)
+{
+    static const struct command pairs[][2] = {
+        {{OP_SADD, {"m"}, 0}, {OP_DEL, {NULL}, 0}},
+        {{OP_SADD, {"m"}, 0}, {OP_SREM, {"m"}, 0}},
+        {{OP_HSET, {"f", "v"}, 0}, {OP_DEL, {NULL}, 0}},
+        {{OP_HSET, {"f", "v"}, 0}, {OP_HDEL, {"f"}, 0}},
+        {{OP_INCRBY, {NULL}, 5}, {OP_DEL, {NULL}, 0}},
+        {{OP_SET, {"x"}, 0}, {OP_DEL, {NULL}, 0}},
+    };
+    for (size_t i = 0; i < sizeof pairs / sizeof pairs[0]; i++) {
+        loose_open(5, 5, 1);
+        loose_set(1, LEVEL_ALL, "k", "the clocks are set");
+        loose_settle();
+        (void)run(1, LEVEL_ALL, "key", pairs[i][0]);
+        for (node_id node = 3; node <= 5; node++) {
+            world_cut(&world, 1, node, true);
+        }
+        REQUIRE(is(run(1, LEVEL_CAUSAL, "key", pairs[i][1]), "1"));
+        root_run_for(&world, 10);
+        REQUIRE(is(run(2, LEVEL_QUORUM, "key", pairs[i][1]), "0"));
+        loose_cut_off(2, true);
+        EXPECT(is(run(3, LEVEL_QUORUM, "key", (struct command){OP_EXISTS, {NULL}, 0}), "0"));
+        loose_close();
+    }
+}
+
 static void heal(void)
 {
     loose_cut_off(3, false);
