@@ -48,9 +48,9 @@
 #define SCANS_MAX 3
 /* The longest pause of writes. The seal is then lifted, because a replica is down or slow. */
 #define SEALED_MS 2000
-/* Wait before the next seal after one was lifted. It doubles each time, up to about a minute. */
+/* Wait after a lifted seal. It doubles only up to 16 s, because it outlasts the fault behind it. */
 #define REST_MS     2000
-#define DOUBLES_MAX 5
+#define DOUBLES_MAX 3
 #define PAUSE_MS    200 /* Wait after a failed map change. */
 
 /* A shard of the old keyspace. */

@@ -186,6 +186,39 @@ TEST(writes_pause_for_only_a_few_syncs_at_the_takeover)
     }
 }
 
+/* Runs until node 1 sees the seal set or lifted. Returns the milliseconds that this has taken. */
+static uint64_t await_seal(bool is_sealed)
+{
+    for (const uint64_t began_ms = world.now_ms;; root_step(&world)) {
+        const struct cluster_keyspace *successor =
+            cluster_map_successor(node_map(loose_node(1)->ctx), loose);
+        REQUIRE(successor != NULL && world.now_ms < began_ms + 100000);
+        if ((successor->sealed != 0) == is_sealed) {
+            return world.now_ms - began_ms;
+        }
+    }
+}
+
+TEST(a_reshard_ends_soon_after_faults_that_lifted_many_seals)
+{
+    loose_open(3, 3, 1);
+    loose_set(1, LEVEL_ALL, "k", "value");
+    begin_reshard(2);
+    root_step(&world);
+    uint64_t rested_ms = 0;
+    for (int i = 0; i < 6; i++) {
+        rested_ms = await_seal(true);
+        loose_cut_off(3, true);
+        (void)await_seal(false);
+        loose_cut_off(3, false);
+    }
+    EXPECT(rested_ms >= 15000); /* Writes are not paused again and again. */
+    root_run_for(&world, 20000);
+    EXPECT(keyspace()->shard_count == 2);
+    EXPECT(loose_holds(1, LEVEL_ALL, "k", "value"));
+    loose_close();
+}
+
 static uint64_t slices_during_writes(uint64_t ms)
 {
     const uint64_t before = bulk_scans_totals(loose_node(1)->ctx).slices;
