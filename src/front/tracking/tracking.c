@@ -314,13 +314,17 @@ void tracking_turn(struct front *front, uint64_t now_ms)
     }
     if (!list_is_empty(&tracking->trackers) || !list_is_empty(&tracking->broadcasters)) {
         tracking->used_at_ms = now_ms;
-    } else if (now_ms >= tracking->used_at_ms + LINGER_MS) {
-        tracking_free(front);
-        return;
     }
     tracking->has_work = false;
     tracking->check_at_ms = now_ms + CHECK_EVERY_MS;
     followed_turn(tracking, now_ms);
+    if (now_ms >= tracking->used_at_ms + LINGER_MS) {
+        /* followed_turn has woken the clients that waited this long for a feed to start. */
+        _Static_assert(LINGER_MS >= TRACKING_SILENCE_MS,
+                       "a silent feed is lost before it is freed");
+        tracking_free(front);
+        return;
+    }
     tracked_keys_trim(tracking); /* The limit may have been lowered. */
     if (tracking->has_relays) {
         tracking->has_relays = false;

@@ -11,11 +11,13 @@
 static struct world world;
 static struct front front;
 static struct session *client;
+static bool is_woken;
 
-static void ignore_wake(void *context, struct session *session)
+static void note_wake(void *context, struct session *session)
 {
     (void)context;
     (void)session;
+    is_woken = true;
 }
 
 static void run_for(int ms)
@@ -61,7 +63,7 @@ static node_id open_client(const char *tracking)
                            .env = &place->env,
                            .value_size_max = VALUE_SIZE_DEFAULT,
                            .next_session_id = 1};
-    client = session_new(&front, SESSION_RESP, "127.0.0.1:1", ignore_wake, NULL);
+    client = session_new(&front, SESSION_RESP, "127.0.0.1:1", note_wake, NULL);
     send_text("HELLO 3\r\n");
     send_text(tracking);
     run_for(100);
@@ -169,4 +171,20 @@ TEST(a_writing_script_of_a_broadcast_client_is_cacheable_at_any_level)
     (void)open_client("CLIENT TRACKING ON BCAST NOLOOP\r\n");
     send_text("CLIENT LEVEL local\r\nEVAL \"return redis.call('get', KEYS[1])\" 1 k\r\n");
     EXPECT(ends_with_output("+OK\r\n" OLD_VALUE));
+}
+
+TEST(a_first_tracker_that_waits_for_its_feed_is_woken_after_a_long_pause_of_the_node)
+{
+    const node_id leader = open_client("");
+    const node_id own = node_beside(&world, leader, true);
+    isolate(&world, own, true);
+    run_for(1000);
+    send_text("CLIENT TRACKING ON BCAST\r\n");
+    REQUIRE(has_output(""));
+    is_woken = false;
+    tracking_turn(&front, front_now_ms(&front) + 60000);
+    EXPECT(is_woken);
+    isolate(&world, own, false);
+    run_for(1000);
+    EXPECT(ends_with_output("+OK\r\n"));
 }
