@@ -254,13 +254,30 @@ static bool favour_rare_damage(struct sim_options *out)
     return true;
 }
 
+/* In another seed in eight, damage to the log and the engine comes early. Seeds below 100 are again
+ * left as they are. */
+static bool favour_block_damage(struct sim_options *out)
+{
+    if (out->seed % 8 != 5 || out->seed < 100) {
+        return false;
+    }
+    out->node_count = out->node_count > 5 ? out->node_count : 5;
+    out->replication = 5;
+    out->fault_interval_us[FAULT_ROT] = SECOND;
+    out->fault_interval_us[FAULT_LOST] = SECOND;
+    out->fault_interval_us[FAULT_MISDIRECT] = SECOND;
+    out->fault_interval_us[FAULT_ENGINE_ROT] = SECOND;
+    out->fault_interval_us[FAULT_LAST_BATCH] = 2 * SECOND;
+    return true;
+}
+
 /* A disk is damaged only where a majority of every shard remains, and while nothing moves. One seed
  * in eight is made to meet these conditions, so that disk damage has the share that coverage.h
- * requires, and so are the seeds of favour_rare_damage. Returns whether this is such a seed. */
+ * requires, and so are the seeds that favour a kind. Returns whether this is such a seed. */
 static bool allow_disk_damage(struct sim_options *out)
 {
     if (out->fault_interval_us[FAULT_ROT] == 0 ||
-        (out->seed % 8 != 4 && !favour_rare_damage(out))) {
+        (out->seed % 8 != 4 && !favour_rare_damage(out) && !favour_block_damage(out))) {
         return false;
     }
     out->node_count = out->node_count > 3 ? out->node_count : 3;
