@@ -34,10 +34,10 @@ void node_pause_begin(struct router *router,
                       keyspace_id id,
                       uint32_t limit_ms)
 {
-    struct fake_node *node = fake_of(router);
-    (void)id;
+    (void)router;
     (void)limit_ms;
-    node_pause_end(node->parts.router, pause);
+    pause->is_held = id == KEYSPACE_NONE; /* Only the pause of all keyspaces succeeds. */
+    pause->done(pause);
 }
 
 void node_pause_end(struct router *router, struct write_pause *pause)

@@ -4,6 +4,10 @@
  * by a node that answers late and in random order: the client must read the same bytes. (Except
  * where a command tells sizes of buffers or what is in flight.)
  *
+ * The front takes its turns as in the server. The clock advances only while the client waits and
+ * nothing else can happen, so both conversations see the same times.
+ *
+ * The first byte chooses the protocol and the cluster version, and the second is the seed.
  * An input that begins with SWAP_TAG is instead a question of SWAPDB, to a node that has a hold.
  */
 #include "base/check.h"
@@ -12,9 +16,10 @@
 #include "base/prng.h"
 #include "db/reply.h"
 #include "db/transaction.h"
-#include "front/resp/commands/swap.h"
 #include "front/resp/commands/swap_gate.h"
 #include "front/session/session_private.h"
+#include "front/session/turn.h"
+#include "fuzz/session_output.h"
 #include "fuzz/session_replies.h"
 #include "harness/cluster_maps.h"
 #include "harness/fake_claims.h"
@@ -29,6 +34,7 @@
 #include "node/control/map/events.h"
 #include "node/control/membership/join/joining.h"
 #include "node/control/rebalance/resharding.h"
+#include "node/groups/changes.h"
 #include "node/leaderless/inspect/replica_status.h"
 #include "node/links/broadcast.h"
 #include "node/router/blocking/unblock.h"
@@ -41,11 +47,19 @@
 #include "unit/front/fake_scan_snapshot.h"
 #include "unit/front/fake_upgrade.h"
 
-#include <stdlib.h>
-
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-#define OPEN_MAX (SESSION_PIPELINE_MAX + 1)
+/* The front has requests of its own: the reads of feeds, and the renewals of caches. */
+#define OPEN_MAX (SESSION_PIPELINE_MAX + 64)
+#define START_MS UINT64_C(1700000000000)
+#define TICK_MS  100
+/* A conversation hangs if it takes longer than this for each byte of its input. */
+#define BYTE_MS_MAX 5000
+
+struct open_change {
+    struct map_change *change;
+    enum cluster_command_kind kind;
+};
 
 struct fake_node {
     struct node parts;
@@ -54,9 +68,15 @@ struct fake_node {
     struct node_request *open[OPEN_MAX];
     struct buf replies[OPEN_MAX];
     size_t open_count;
-    struct cluster_map *map;   /* The same in each conversation. */
-    struct map_change *change; /* Waits for its answer, as does ... */
-    struct node_invitation *invitation;
+    struct node_request *polls[OPEN_MAX]; /* No shard changes, so they wait for the next tick. */
+    size_t poll_count;
+    struct broadcast *broadcasts[OPEN_MAX]; /* Delivered, but not done. Oldest first. */
+    size_t broadcast_count;
+    uint64_t now_ms;
+    struct cluster_map *map; /* The same at the start of each conversation. */
+    struct open_change changes[OPEN_MAX];
+    size_t change_count;
+    struct node_invitation *invitation; /* Waits for its answer, as do the next two. */
     struct backup_opening *opening;
     struct backup_page *page;
     broadcast_receiver_fn receive;
@@ -74,16 +94,34 @@ static void answer(struct fake_node *node, size_t index)
     buf_deinit(&reply);
 }
 
-void router_submit(struct router *router, struct node_request *request)
+static void open_request(struct fake_node *node, struct node_request *request)
 {
-    struct fake_node *node = fake_of(router);
     Q_CHECK(node->open_count < OPEN_MAX);
     const size_t index = node->open_count++;
     node->open[index] = request;
     node->replies[index] = (struct buf){0};
     make_reply(&request->request, &node->replies[index]);
+}
+
+/* A feed repeats its poll as soon as that is answered, so an immediate answer would never end. */
+void router_submit(struct router *router, struct node_request *request)
+{
+    struct fake_node *node = fake_of(router);
+    if (request->request.op == OP_CHANGES && request->request.b == CHANGES_WAIT) {
+        Q_CHECK(node->poll_count < OPEN_MAX);
+        node->polls[node->poll_count++] = request;
+        return;
+    }
+    open_request(node, request);
     if (node->answers_at_once) {
-        answer(node, index);
+        answer(node, node->open_count - 1);
+    }
+}
+
+static void time_out_polls(struct fake_node *node)
+{
+    while (node->poll_count > 0) {
+        open_request(node, node->polls[--node->poll_count]);
     }
 }
 
@@ -107,6 +145,12 @@ void router_cancel(struct router *router, struct node_request *request)
             return;
         }
     }
+    for (size_t i = 0; i < node->poll_count; i++) {
+        if (node->polls[i] == request) {
+            node->polls[i] = node->polls[--node->poll_count];
+            return;
+        }
+    }
     Q_CHECK(false);
 }
 
@@ -121,7 +165,7 @@ void node_status(const struct node *node, struct node_status *out_status)
 void node_clock_status(const struct node *node, struct node_clock_status *out_status)
 {
     (void)node;
-    *out_status = (struct node_clock_status){.now_ms = 1700000000000};
+    *out_status = (struct node_clock_status){.now_ms = START_MS};
 }
 
 /* Two keyspaces: one in slots, one that is not, where the first letter says where a key is. */
@@ -129,6 +173,7 @@ static const struct cluster_keyspace keyspaces[] = {
     {.id = 1,
      .number = 0,
      .name = {"default"},
+     .engine = CLUSTER_ENGINE_RAFT,
      .placement = CLUSTER_PLACEMENT_SLOTS,
      .level = CLUSTER_LEVEL_LINEARIZABLE,
      .floor = CLUSTER_LEVEL_LOCAL,
@@ -138,6 +183,7 @@ static const struct cluster_keyspace keyspaces[] = {
     {.id = 2,
      .number = 1,
      .name = {"other"},
+     .engine = CLUSTER_ENGINE_RAFT,
      .placement = CLUSTER_PLACEMENT_RANGES,
      .level = CLUSTER_LEVEL_LINEARIZABLE,
      .floor = CLUSTER_LEVEL_LINEARIZABLE,
@@ -198,27 +244,47 @@ void links_set_receiver(struct links *links, broadcast_receiver_fn receive, void
 bool links_broadcast_has_room(struct links *links, size_t size)
 {
     (void)links;
-    return size % 7 != 0;
+    return size == 0 || size % 7 != 0; /* CLIENT PAUSE and SWAPDB ask with size 0. */
 }
 
-/* It reaches this node alone, at once. */
+/* It reaches this node alone, at once. A node that answers late ends it in a later turn. */
 void links_broadcast(struct links *links, struct broadcast *broadcast, struct bytes message)
 {
     struct fake_node *node = fake_of(links);
     struct buf answer = {0};
+    broadcast->silent = NODE_NONE;
+    broadcast->disconnected = NODE_NONE;
     if (node->receive != NULL) {
         node->receive(node->receiver, message, BROADCAST_ANSWERS_MAX, &answer);
     }
     broadcast->answered(broadcast, buf_bytes(&answer));
     buf_deinit(&answer);
-    broadcast->done(broadcast);
+    if (node->answers_at_once) {
+        broadcast->done(broadcast);
+        return;
+    }
+    Q_CHECK(node->broadcast_count < OPEN_MAX);
+    node->broadcasts[node->broadcast_count++] = broadcast;
 }
 
 void links_broadcast_cancel(struct links *links, struct broadcast *broadcast)
 {
-    (void)links;
-    (void)broadcast;
-    abort();
+    struct fake_node *node = fake_of(links);
+    size_t at = 0;
+    while (at < node->broadcast_count && node->broadcasts[at] != broadcast) {
+        at++;
+    }
+    Q_CHECK(at < node->broadcast_count);
+    for (node->broadcast_count--; at < node->broadcast_count; at++) {
+        node->broadcasts[at] = node->broadcasts[at + 1];
+    }
+}
+
+static void end_broadcast(struct fake_node *node)
+{
+    struct broadcast *broadcast = node->broadcasts[0];
+    links_broadcast_cancel(node->parts.links, broadcast);
+    broadcast->done(broadcast);
 }
 
 uint64_t node_point_of_key(const struct node_context *ctx, keyspace_id keyspace, struct bytes key)
@@ -393,13 +459,26 @@ bool node_shard_requests(const struct control *control,
     return place < node_group_count(node->parts.groups);
 }
 
+/* Only the steps of SWAPDB show in the map. As in a real node, that happens before the front's
+ * turn and never within it. */
+static bool edits_map(enum cluster_command_kind kind)
+{
+    return kind == CLUSTER_COMMAND_HOLD || kind == CLUSTER_COMMAND_SWAP ||
+           kind == CLUSTER_COMMAND_RELEASE;
+}
+
 /* By what the command is about alone, so that it is the same at each try. */
-static void end_change(struct fake_node *node)
+static void end_change(struct fake_node *node, size_t index)
 {
     static const int results[] = {Q_OK, Q_EINVAL, Q_ESTALE, Q_EUNAVAILABLE, Q_EUNKNOWN};
-    struct map_change *change = node->change;
-    node->change = NULL;
+    const struct open_change open = node->changes[index];
+    struct map_change *change = open.change;
+    node->changes[index] = node->changes[--node->change_count];
     change->result = results[change->id % 5];
+    if (change->result == Q_OK && edits_map(open.kind)) {
+        change->version = ++node->map->version;
+        node->map->keyspaces[0].held = open.kind == CLUSTER_COMMAND_HOLD ? change->version : 0;
+    }
     change->done(change);
 }
 
@@ -436,19 +515,24 @@ void router_change_map(struct router *router,
                        uint32_t timeout_ms)
 {
     struct fake_node *node = fake_of(router);
-    Q_CHECK(node->change == NULL && timeout_ms == 0);
+    const bool sets_up_database = command->keyspace.is_provisional;
+    Q_CHECK(node->change_count < OPEN_MAX && (timeout_ms != 0) == sets_up_database &&
+            timeout_ms <= MAP_CHANGE_MS_MAX);
     change->id = command->node.id + (uint32_t)command->node.state + command->keyspace.shard_count;
-    node->change = change;
-    if (node->answers_at_once) {
-        end_change(node);
+    node->changes[node->change_count++] = (struct open_change){change, command->kind};
+    if (node->answers_at_once && !edits_map(command->kind)) {
+        end_change(node, node->change_count - 1);
     }
 }
 
 void router_change_map_cancel(struct router *router, struct map_change *change)
 {
     struct fake_node *node = fake_of(router);
-    if (node->change == change) {
-        node->change = NULL;
+    for (size_t i = 0; i < node->change_count; i++) {
+        if (node->changes[i].change == change) {
+            node->changes[i] = node->changes[--node->change_count];
+            return;
+        }
     }
 }
 
@@ -465,7 +549,12 @@ size_t node_client_addresses(const struct control *control, node_id id, struct c
 static uint64_t fixed_ms(void *context)
 {
     (void)context;
-    return 1700000000000;
+    return START_MS;
+}
+
+static uint64_t ticking_ms(void *context)
+{
+    return fake_of(context)->now_ms;
 }
 
 static void no_wake(void *context, struct session *session)
@@ -531,21 +620,29 @@ const struct resharding_stats *node_resharding_stats(const struct control *contr
     return &stats;
 }
 
+static bool has_work(const struct fake_node *node, struct session *session)
+{
+    return buf_size(session_output(session)) > 0 || node->open_count > 0 ||
+           node->change_count > 0 || node->broadcast_count > 0 || node->invitation != NULL ||
+           node->opening != NULL || node->page != NULL ||
+           (session->resp != NULL && session->resp->yielded_count > 0) ||
+           front_deadline(session->front) <= node->now_ms;
+}
+
 /* The owner's part: take the output, let the session go on, answer something. False when nothing
  * moved any more. */
 static bool turn(struct fake_node *node, struct session *session, struct buf *written)
 {
     struct buf *output = session_output(session);
-    const bool moved = buf_size(output) > 0 || node->open_count > 0 || node->change != NULL ||
-                       node->invitation != NULL || node->opening != NULL || node->page != NULL ||
-                       pause_deadline(session->front) == 0;
+    const bool had_work = has_work(node, session);
+    const size_t input_size = session_input_size(session);
     buf_append(written, buf_bytes(output));
     buf_clear(output);
     if (node->open_count > 0) {
         answer(node, (size_t)prng_below(&node->prng, node->open_count));
     }
-    if (node->change != NULL) {
-        end_change(node);
+    if (node->change_count > 0) {
+        end_change(node, (size_t)prng_below(&node->prng, node->change_count));
     }
     if (node->invitation != NULL) {
         end_invitation(node);
@@ -556,9 +653,41 @@ static bool turn(struct fake_node *node, struct session *session, struct buf *wr
     if (node->page != NULL) {
         end_page(node);
     }
-    pause_turn(session->front, front_now_ms(session->front));
+    if (node->broadcast_count > 0) {
+        end_broadcast(node);
+    }
+    front_turn(session->front);
     session_resume(session);
-    return moved;
+    return had_work || has_work(node, session) || session_input_size(session) != input_size;
+}
+
+/* Call it when nothing moves any more. False if the client waits for nothing. */
+static bool pass_time(struct fake_node *node, struct session *session, size_t input_size)
+{
+    if (!client_waits(session)) {
+        return false;
+    }
+    if (!end_chosen_waits(session)) {
+        node->now_ms += TICK_MS;
+        Q_CHECK(node->now_ms - START_MS <= (uint64_t)input_size * BYTE_MS_MAX);
+        time_out_polls(node);
+    }
+    return true;
+}
+
+/* The polls that feeds share outlive the last feed, and must not be repeated then. */
+static void stop_front(struct fake_node *node, struct front *front)
+{
+    front_stop(front);
+    time_out_polls(node);
+    while (node->open_count > 0) {
+        const struct request *request = &node->open[0]->request;
+        Q_CHECK(request->op == OP_CHANGES && request->flags == CHANGES_OF_ANY_KIND &&
+                request->b == CHANGES_WAIT);
+        answer(node, 0);
+    }
+    Q_CHECK(node->poll_count == 0 && node->broadcast_count == 0 && node->change_count == 0 &&
+            front->session_count == 0);
 }
 
 static void converse(struct fake_node *node,
@@ -566,14 +695,17 @@ static void converse(struct fake_node *node,
                      struct bytes in,
                      struct buf *written)
 {
-    static const struct env env = {.monotonic_ms = fixed_ms, .wall_ms = fixed_ms};
+    const struct env env = {.context = node, .monotonic_ms = ticking_ms, .wall_ms = fixed_ms};
+    const uint64_t map_version = node->map->version;
+    node->now_ms = START_MS;
     struct front front = {
         .node = fake_parts_init(&node->parts), .env = &env, .value_size_max = 1000, .run_id = "0"};
     struct session *session = session_new(&front, kind, "peer", no_wake, NULL);
     size_t given = 0;
+    front_turn(&front);
     while (given < in.size && !session_wants_close(session)) {
         if (session_is_full(session)) {
-            Q_CHECK(turn(node, session, written) || end_waits(&front, session));
+            Q_CHECK(turn(node, session, written) || pass_time(node, session, in.size));
             continue;
         }
         const size_t left = in.size - given;
@@ -585,11 +717,12 @@ static void converse(struct fake_node *node,
             (void)turn(node, session, written);
         }
     }
-    while (turn(node, session, written) || end_waits(&front, session)) {
+    while (turn(node, session, written) || pass_time(node, session, in.size)) {
     }
     session_free(session);
-    swap_stop(&front);
-    Q_CHECK(node->open_count == 0 && front.session_count == 0);
+    stop_front(node, &front);
+    node->map->version = map_version;
+    node->map->keyspaces[0].held = 0;
 }
 
 static void ask_during_hold(struct fake_node *node, struct bytes question)
@@ -602,13 +735,6 @@ static void ask_during_hold(struct fake_node *node, struct bytes question)
     node->map->keyspaces[0].held = 0;
     Q_CHECK(buf_size(&answer) <= (question.size == 10 ? 1 : 0));
     buf_deinit(&answer);
-}
-
-static bool tells_sizes(struct bytes written)
-{
-    return memmem(written.data, written.size, "qbuf=", 5) != NULL ||
-           memmem(written.data, written.size, "invalidate", 10) != NULL ||
-           memmem(written.data, written.size, "quorate_version", 15) != NULL;
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -625,7 +751,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (node.map == NULL) {
         node.map = heap_alloc(sizeof *node.map);
         maps_init(node.map, 3, 0, 4, 3);
+        (void)maps_add_keyspace(node.map, maps_keyspace(1, CLUSTER_PLACEMENT_SLOTS, 2), NULL);
     }
+    node.map->cluster_version = (data[0] & 4) != 0 ? CLUSTER_VERSION_MAX : CLUSTER_VERSION_1;
     if (data[0] == SWAP_TAG) {
         ask_during_hold(&node, bytes_of(data, size));
         return 0;
@@ -635,7 +763,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     converse(&node, kind, in, &at_once);
     node.answers_at_once = false;
     converse(&node, kind, in, &late);
-    Q_CHECK(bytes_equal(buf_bytes(&at_once), buf_bytes(&late)) || tells_sizes(buf_bytes(&at_once)));
+    check_same_output(&at_once, &late);
     buf_deinit(&at_once);
     buf_deinit(&late);
     return 0;

@@ -2,8 +2,10 @@
 #ifndef Q_TESTS_FUZZ_SESSION_REPLIES_H
 #define Q_TESTS_FUZZ_SESSION_REPLIES_H
 
+#include "db/pubsub/logged_messages.h"
 #include "db/reply.h"
 #include "db/transaction.h"
+#include "node/context/change_page.h"
 
 /* Two pages, the second of which is the last one. */
 static void make_page(const struct request *request, struct buf *out)
@@ -17,6 +19,19 @@ static void make_page(const struct request *request, struct buf *out)
         reply_bulk(out, bytes_of_text("\xff"));
         reply_integer(out, 9);
     }
+}
+
+/* An empty page of a shard whose log never grows. */
+static void make_changes(const struct request *request, struct buf *out)
+{
+    if ((request->flags & CHANGES_AS_MESSAGES) == 0) {
+        change_page_print(&(struct change_page){.next = 9, .first = 2}, out);
+        return;
+    }
+    struct buf page = {0};
+    message_page_write(&page, &(struct message_page){.reached = 9, .quiet_ms = 60000});
+    reply_bulk(out, buf_bytes(&page));
+    buf_deinit(&page);
 }
 
 static void make_reply(const struct request *request, struct buf *out);
@@ -47,6 +62,10 @@ static void make_all_or_none(const struct request *request, struct buf *out)
 /* A reply that depends on the request alone, of every shape there is. */
 static void make_reply(const struct request *request, struct buf *out)
 {
+    if (request->op == OP_CHANGES) { /* It has flags of its own. */
+        make_changes(request, out);
+        return;
+    }
     if ((request->flags & REQUEST_SAY_VERSION) != 0) {
         struct request plain = *request;
         plain.flags &= ~(uint32_t)REQUEST_SAY_VERSION;
