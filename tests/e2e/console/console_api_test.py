@@ -46,8 +46,8 @@ def commands(*lines, path=COMMANDS, headers=None):
     return answer["results"]
 
 
-def lab(path, method="POST", headers=None, dev=None):
-    access = json.loads(http_get((dev or cluster()).http(1), "/v1/cluster/lab")[2])
+def lab(path, method="POST", headers=None, dev=None, login=None):
+    access = json.loads(http_get((dev or cluster()).http(1), "/v1/cluster/lab", headers=login)[2])
     port = int(access["url"].rpartition(":")[2])
     status, _, body = http_get(port, f"/v1/lab{path}", method,
                                {"Authorization": f"Bearer {access['token']}", **(headers or {})})
@@ -290,12 +290,12 @@ def history():
 
 @case("commands, the session and the lab obey users, and the policy then names no host")
 def users():
-    lab("/nodes/4/pause")
     with Resp(cluster().resp(1)) as client:
         client.ok("ACL", "SETUSER", "root", "on", ">secret", "~*", "+@all")
         client.ok("ACL", "SETUSER", "shop", "on", ">secret", "~shop:*", "+@read",
                   "keyspace=default")
-        client.command("ACL", "SETUSER", "default", "off")
+        wait_until(lambda: client.command("ACL", "SETUSER", "default", "off") == "OK", 30,
+                   "all nodes are up, so that the cluster can be closed")
     shop = basic("shop", "secret")
     origin = f"http://127.0.0.1:{cluster().http(2)}"
     _, headers, body = http_get(cluster().http(1), "/v1/cluster/session",
@@ -322,6 +322,7 @@ def users():
 
 @case("quorate dev stops a node that the lab has paused")
 def stops():
+    equal(lab("/nodes/4/pause", login=basic("root", "secret"))[0], 200)
     equal(cluster().process.stop(), 0)
     expect("did not stop in time" not in cluster().process.stderr())
 

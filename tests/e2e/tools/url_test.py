@@ -12,6 +12,7 @@ import e2e_path  # noqa: F401
 from harness import (QUORATE, STEADY_LEADERS, Process, Resp, Serve, answers_ping, case, contains,
                      equal, expect, free_base_port, main, need, new_directory, resp, run,
                      wait_until)
+from helpers.settling import wait_settled
 from helpers.shell_terminal import Terminal
 
 # A node that holds an election is not ready, so a list would pass over it.
@@ -203,6 +204,8 @@ def login():
     url, get = http(1), ("get", "k", *LOGIN_TIMEOUT)
     cli("user", "set", "app", "on ~* &* +@all", "--password-stdin", *LOGIN_TIMEOUT, url=url,
         stdin=b"p@ss,w\n")
+    cluster.start(4)  # Closing the cluster needs every member.
+    wait_settled(cluster)
     cli("user", "set", "default", "off", url=url)
     equal(cli(*get, url=f"http://app:p%40ss%2Cw@127.0.0.1:{cluster.http(1)}"), "v\n")
     equal(asked_node(url=f"redis://app@127.0.0.1:{cluster.resp(1)}", QUORATE_PASSWORD="p@ss,w"), 1)
