@@ -371,9 +371,9 @@ static void describe_source(struct archive_restore *restore)
     /* The id includes the span (a gapless period of the archive), because two spans may hold
      * different states for the same time. */
     const uint64_t cluster_id = replay_root(restore->run.replay)->map->cluster_id;
-    restore->source.id =
-        hash_bytes_seeded(bytes_of_text(restore->time),
-                          cluster_id + is_latest + 2 * plan->span + ((uint64_t)is_uneven << 63));
+    const uint64_t uneven_bit = is_uneven ? UINT64_C(1) << 63 : 0;
+    restore->source.id = hash_bytes_seeded(bytes_of_text(restore->time),
+                                           cluster_id + is_latest + 2 * plan->span + uneven_bit);
 }
 
 static bool prepare_archive(struct archive_restore *restore)

@@ -70,7 +70,7 @@ struct leaderless_state {
     struct scan_position resume;
     struct life_start start;
 };
-#define LEADERLESS_STATE_SIZE_MAX (61 + 24 * VECTOR_MAX + 4 * CLUSTER_REPLICAS_MAX)
+#define LEADERLESS_STATE_SIZE_MAX (61 + (size_t)24 * VECTOR_MAX + (size_t)4 * CLUSTER_REPLICAS_MAX)
 void leaderless_state_write(struct writer *w, const struct leaderless_state *state);
 /* Returns false if the bytes are not a leaderless state, such as those of a Raft group. */
 bool leaderless_state_read(struct bytes in, struct leaderless_state *out_state);
