@@ -54,6 +54,12 @@ struct broadcast {
     uint64_t number;      /* Private. */
 };
 
+/* Returns a node that has not answered the finished broadcast, or NODE_NONE if all have. */
+static inline node_id broadcast_missing_node(const struct broadcast *broadcast)
+{
+    return broadcast->silent != NODE_NONE ? broadcast->silent : broadcast->disconnected;
+}
+
 /* Appends the answer to a message, of about `room` bytes at most. It must not broadcast. */
 typedef void (*broadcast_receiver_fn)(void *context,
                                       struct bytes message,

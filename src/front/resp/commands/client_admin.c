@@ -403,8 +403,7 @@ static node_id missing_node(const struct survey *survey)
     }
     const bool needs_all =
         survey->form.command == CMD_CLIENT_KILL || survey->form.command == CMD_CLIENT_UNPAUSE;
-    return broadcast->silent == NODE_NONE && needs_all ? broadcast->disconnected
-                                                       : broadcast->silent;
+    return needs_all ? broadcast_missing_node(broadcast) : broadcast->silent;
 }
 
 static void on_done(struct broadcast *broadcast)

@@ -277,8 +277,7 @@ static uint64_t step_at_ms(const struct pause_command *command)
 static void take_step(struct pause_command *command, uint64_t now_ms)
 {
     const struct node *node = command->front->node;
-    const struct broadcast *last = &command->round.broadcast;
-    const node_id missing = last->silent != NODE_NONE ? last->silent : last->disconnected;
+    const node_id missing = broadcast_missing_node(&command->round.broadcast);
     if (missing != NODE_NONE) {
         char problem[48];
         (void)snprintf(problem, sizeof problem, "node %u does not answer", (unsigned)missing);

@@ -50,7 +50,7 @@ static void on_answer(struct broadcast *broadcast, struct bytes answer)
 
 static bool is_unconfirmed(const struct broadcast *broadcast)
 {
-    return broadcast->silent != NODE_NONE || broadcast->disconnected != NODE_NONE;
+    return broadcast_missing_node(broadcast) != NODE_NONE;
 }
 
 static void on_done(struct broadcast *broadcast)

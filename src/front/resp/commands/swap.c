@@ -92,7 +92,7 @@ static void on_done(struct broadcast *broadcast)
 {
     struct swap *swap = LIST_ITEM(broadcast, struct swap, broadcast);
     swap->is_broadcasting = false;
-    swap->has_succeeded &= broadcast->silent == NODE_NONE && broadcast->disconnected == NODE_NONE;
+    swap->has_succeeded &= broadcast_missing_node(broadcast) == NODE_NONE;
     swap->step_at_ms = front_now_ms(swap->front) + (swap->has_succeeded ? 0 : ASK_EVERY_MS);
 }
 
