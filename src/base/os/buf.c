@@ -36,6 +36,16 @@ void buf_recycle(struct buf *buf, size_t capacity_max)
     }
 }
 
+void buf_shrink(struct buf *buf)
+{
+    if (buf_size(buf) == 0) {
+        buf_deinit(buf);
+        return;
+    }
+    buf->data = heap_realloc(buf->data, buf->end);
+    buf->capacity = buf->end;
+}
+
 void buf_limit_kept(size_t capacity_max)
 {
     kept_max = capacity_max;

@@ -19,6 +19,8 @@ void buf_clear(struct buf *buf);
 /* Empties the buffer, and frees its memory if the capacity exceeds `capacity_max` or the limit set
  * by buf_limit_kept. */
 void buf_recycle(struct buf *buf, size_t capacity_max);
+/* Gives back the memory behind the contents. */
+void buf_shrink(struct buf *buf);
 /* Lowers what buf_recycle keeps, in the whole process. Call it before any thread starts. */
 void buf_limit_kept(size_t capacity_max);
 

@@ -106,9 +106,7 @@ static struct change_block *block_for(struct change_memory *memory,
         if (buf_size(records) < BLOCK_SIZE || changes->last == index) {
             return block_at(newest);
         }
-        /* The block is full, so its spare capacity goes back. */
-        records->capacity = records->end;
-        records->data = heap_realloc(records->data, records->capacity);
+        buf_shrink(records);
         count_block(memory, block_at(newest));
     }
     struct change_block *block = heap_alloc(sizeof *block);

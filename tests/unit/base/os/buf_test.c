@@ -104,3 +104,16 @@ TEST(a_recycled_buffer_keeps_memory_up_to_the_lower_of_two_limits)
     EXPECT(keeps_memory(4096, 8192) && !keeps_memory(4097, 8192) && !keeps_memory(4096, 2048));
     buf_limit_kept(SIZE_MAX);
 }
+
+TEST(a_shrunk_buffer_keeps_its_contents_and_can_grow_again)
+{
+    struct buf buf = {0};
+    buf_append_text(&buf, "abc");
+    buf_shrink(&buf);
+    EXPECT(buf.capacity == 3);
+    buf_append_text(&buf, "d");
+    EXPECT(buf_size(&buf) == 4 && memcmp(buf_bytes(&buf).data, "abcd", 4) == 0);
+    buf_trim(&buf, 4);
+    buf_shrink(&buf);
+    EXPECT(buf.capacity == 0);
+}
