@@ -60,7 +60,8 @@ def package(program=QUORATE, commit=None):
         tree = new_directory() / "source"
         tree.mkdir()
         if commit:
-            do("sh", "-c", 'git archive "$@" | tar -x -C "$0"', tree, commit, *SOURCES, cwd=ROOT)
+            present = do("git", "ls-tree", "--name-only", commit, *SOURCES, cwd=ROOT).split()
+            do("sh", "-c", 'git archive "$@" | tar -x -C "$0"', tree, commit, *present, cwd=ROOT)
         else:
             do("cp", "-a", *SOURCES, tree, cwd=ROOT)
         _build(program, version, tree, folder)
