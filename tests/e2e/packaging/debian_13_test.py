@@ -17,7 +17,7 @@ from helpers.hosts import chroot_command, do, forbid_service_starts, minimal_deb
 
 BUILD_LIMIT_S = 1500
 UNIT_TESTS = ("unit/store/rocks/rocks*", "unit/store/engine*", "unit/net/**/*", "wire/http*")
-SCRIPTS = ("upgrade/fixtures", "front_door", "connections/http_inputs", "security/tls",
+SCRIPTS = ("upgrade/fixtures", "connections/front_door", "connections/http_inputs", "security/tls",
            "connections/send_thread", "storage/damage", "storage/slow_disk",
            "storage/rocksdb_hooks")
 
