@@ -14,6 +14,7 @@ RAFT, LEADERLESS = 0, 1  # Keyspace numbers.
 EXPIRES_AT_MS = 4102444800000  # The year 2100.
 DUMP_OF_V = bytes.fromhex("000176090041fa9f7e4dbee97f")  # The string "v".
 TAGS = 8  # Hash tags that the collections are spread over.
+ROUNDS_PER_READ = 500
 # What a client may be told while nodes restart. Any other error is a fault.
 TRANSIENT = ("OUTCOMEUNKNOWN", "CLUSTERDOWN", "TRYAGAIN", "BUSY", "NOREPLICAS", "LOADING")
 
@@ -134,17 +135,26 @@ class FieldWriter(Writer):
         return [("HSETEX", "taken", "FIELDS", 1, i, i), ("HGETDEL", "taken", "FIELDS", 1, i)]
 
     def check(self, node):
+        """Reads in pipelines. Round by round it would be no faster than the running writer."""
+        rounds = sorted(self.acknowledged)
         with Resp(self.cluster.resp(node)) as client:
-            for i in sorted(self.acknowledged):
-                tag = f"{{{i % TAGS}}}"
-                lines = [("GEOHASH", f"{tag}places", i),
-                         ("HPEXPIRETIME", f"{tag}fields", "FIELDS", 1, i),
-                         ("PEXPIRETIME", f"{tag}many:{i}"), ("GET", f"restored:{i}"),
-                         ("HEXISTS", "taken", i)]
-                places, *rest = read_settled(client, lines)
-                expect(places != [None], f"place {i} is lost")
-                equal(rest, [[EXPIRES_AT_MS], EXPIRES_AT_MS, b"v", 0], f"round {i}")
+            for first in range(0, len(rounds), ROUNDS_PER_READ):
+                self.check_rounds(client, rounds[first:first + ROUNDS_PER_READ])
         equal(self.faults, [], "errors")
+
+    def check_rounds(self, client, rounds):
+        def read_each(command_of):
+            return read_settled(client, [command_of(f"{{{i % TAGS}}}", i) for i in rounds])
+
+        places = read_each(lambda tag, i: ("GEOHASH", f"{tag}places", i))
+        equal([i for i, place in zip(rounds, places) if place == [None]], [], "lost places")
+        for command_of, wanted in (
+                (lambda tag, i: ("HPEXPIRETIME", f"{tag}fields", "FIELDS", 1, i), [EXPIRES_AT_MS]),
+                (lambda tag, i: ("PEXPIRETIME", f"{tag}many:{i}"), EXPIRES_AT_MS),
+                (lambda tag, i: ("GET", f"restored:{i}"), b"v"),
+                (lambda tag, i: ("HEXISTS", "taken", i), 0)):
+            for i, reply in zip(rounds, read_each(command_of)):
+                equal(reply, wanted, f"round {i}")
 
 
 class Cache:
