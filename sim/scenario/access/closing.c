@@ -79,8 +79,9 @@ static void pose(struct guarded_host *host, struct process *process, struct fram
     size_t size = 0;
     Q_CHECK(frame_parse(buf_bytes(&frames), &response, &size) == Q_OK);
     if (!greeting_prove(&greeting, &response, &STRANGERS, &answer)) {
-        greeting_seal(&greeting, GREETING_OFFER, &(struct secret){{0}},
-                      bytes_of(STRANGERS.bytes, sizeof STRANGERS.bytes), &answer);
+        const struct cluster_secret offer = {.key = STRANGERS};
+        greeting_seal(&greeting, GREETING_OFFER, &offer.former, bytes_of(&offer, sizeof offer),
+                      &answer);
     }
     exchange(host, process, &answer);
     buf_deinit(&frames);

@@ -18,7 +18,6 @@
 /* A wait is logged after this time, and then at this interval. */
 #define LOG_EVERY_MS 3000
 
-/* An OFFER or GRANT needs no key but that of its greeting. */
 static const struct secret NO_KEY = {0};
 
 struct gate {
@@ -84,12 +83,20 @@ static bool is_settled_here(const struct gate *gate)
     return has_own_secret(gate) && gate->secret.is_settled;
 }
 
-static void keep_secret(struct gate *gate, struct secret key, bool is_settled)
+/* The key of the OFFERs between members, and of any secret that this node takes. */
+static const struct secret *former_of(const struct gate *gate)
+{
+    return gate->is_provisional ? &NO_KEY : &gate->secret.former;
+}
+
+static void keep_secret(struct gate *gate, struct cluster_secret secret, bool is_settled)
 {
     /* An open cluster admits members without giving them the secret. */
-    const struct cluster_secret secret = {key, is_settled && (gate->is_closed || !gate->has_map)};
+    secret.is_settled = is_settled && (gate->is_closed || !gate->has_map);
+    secret.former = is_settled ? NO_KEY : secret.former;
     if (gate->guard.has_secret && gate->is_provisional == !gate->has_map &&
-        secret_equal(&key, &gate->secret.key) && secret.is_settled == gate->secret.is_settled) {
+        secret_equal(&secret.key, &gate->secret.key) &&
+        secret.is_settled == gate->secret.is_settled) {
         return;
     }
     gate->store_error = gate->has_map ? secret_file_store(gate->host.files, &secret) : Q_OK;
@@ -107,11 +114,12 @@ static void keep_secret(struct gate *gate, struct secret key, bool is_settled)
 }
 
 /* Whether a member's secret replaces this node's. All members thus end with the same. */
-static bool is_better(const struct gate *gate, const struct secret *key, bool is_settled)
+static bool is_better(const struct gate *gate, const struct cluster_secret *other, bool is_settled)
 {
-    return !has_own_secret(gate) ||
-           (!gate->secret.is_settled &&
-            (is_settled || memcmp(key, &gate->secret.key, sizeof *key) < 0));
+    const bool is_ahead = secret_equal(&other->former, former_of(gate))
+                              ? memcmp(&other->key, &gate->secret.key, sizeof other->key) < 0
+                              : secret_equal(former_of(gate), &NO_KEY);
+    return !has_own_secret(gate) || (!gate->secret.is_settled && (is_settled || is_ahead));
 }
 
 static bool is_peer_settled(const struct greeting *greeting)
@@ -119,21 +127,22 @@ static bool is_peer_settled(const struct greeting *greeting)
     return (greeting->peer_flags & GREETING_SETTLED) != 0;
 }
 
-static bool open_secret(const struct greeting *greeting,
+static bool open_secret(const struct gate *gate,
+                        const struct greeting *greeting,
                         const struct greeting_message *message,
-                        struct secret *out_key)
+                        struct cluster_secret *out)
 {
-    return greeting_open(greeting, message, &NO_KEY, out_key->bytes, sizeof out_key->bytes);
+    return greeting_open(greeting, message, former_of(gate), (uint8_t *)out, sizeof *out);
 }
 
 static void seal_secret(const struct gate *gate,
                         const struct greeting *greeting,
                         enum greeting_kind kind,
+                        const struct secret *key,
                         struct buf *out)
 {
-    const struct secret *key = &gate->secret.key;
     if (has_own_secret(gate)) {
-        greeting_seal(greeting, kind, &NO_KEY, bytes_of(key->bytes, sizeof key->bytes), out);
+        greeting_seal(greeting, kind, key, bytes_of(&gate->secret, sizeof gate->secret), out);
     }
 }
 
@@ -216,15 +225,19 @@ static void greet(void *context, node_id peer, struct greeting *greeting, struct
     greeting_challenge(greeting, &sender, out);
 }
 
+static bool is_invited(const struct gate *gate, node_id peer, const struct greeting *greeting)
+{
+    return gate->is_closed && (is_ours(gate, &greeting->peer) || greeting->peer.cluster_id == 0) &&
+           node_is_inviting(node_of(gate)->control, address_of(gate, peer));
+}
+
 /* Whether the other end, as it has last responded, is to get this node's secret. */
 static bool is_owed(const struct gate *gate, node_id peer, const struct greeting *greeting)
 {
-    if (reaches_member(gate, peer, greeting) && has_own_secret(gate) && !gate->secret.is_settled &&
-        (gate->is_closed || (greeting->peer_flags & GREETING_CLOSED) != 0)) {
-        return true;
-    }
-    return gate->is_closed && (is_ours(gate, &greeting->peer) || greeting->peer.cluster_id == 0) &&
-           node_is_inviting(node_of(gate)->control, address_of(gate, peer));
+    return is_invited(gate, peer, greeting) ||
+           (reaches_member(gate, peer, greeting) && has_own_secret(gate) &&
+            !gate->secret.is_settled &&
+            (gate->is_closed || (greeting->peer_flags & GREETING_CLOSED) != 0));
 }
 
 static void ask_for_secret(struct gate *gate,
@@ -265,7 +278,7 @@ static void take_response(struct gate *gate,
     const bool is_settled = is_peer_settled(greeting);
     if (greeting->is_proven) {
         if (is_member && (is_settled || gate->is_provisional)) {
-            keep_secret(gate, gate->secret.key, is_settled);
+            keep_secret(gate, gate->secret, is_settled);
         }
         if (!gate->has_map && is_named(gate, address_of(gate, peer))) {
             gate->agreed_at_ms = directory_now_ms(gate->login.directory) + GATE_AGREE_MS;
@@ -276,7 +289,8 @@ static void take_response(struct gate *gate,
         return;
     }
     if (is_owed(gate, peer, greeting)) {
-        seal_secret(gate, greeting, GREETING_OFFER, out);
+        const struct secret *key = is_invited(gate, peer, greeting) ? &NO_KEY : former_of(gate);
+        seal_secret(gate, greeting, GREETING_OFFER, key, out);
     }
     /* The members of a cluster that is being closed get the secret without a login. */
     if ((response->flags & GREETING_CLOSED) != 0 &&
@@ -290,10 +304,10 @@ static void take_grant(struct gate *gate,
                        const struct greeting *greeting,
                        const struct greeting_message *grant)
 {
-    struct secret key;
+    struct cluster_secret secret;
     if ((!gate->has_map || (reaches_member(gate, peer, greeting) && !is_settled_here(gate))) &&
-        open_secret(greeting, grant, &key)) {
-        keep_secret(gate, key, is_peer_settled(greeting));
+        open_secret(gate, greeting, grant, &secret)) {
+        keep_secret(gate, secret, is_peer_settled(greeting));
     }
 }
 
@@ -374,20 +388,20 @@ static void take_offer(struct gate *gate,
                        const struct greeting *greeting,
                        const struct greeting_message *offer)
 {
-    struct secret key;
-    if (!open_secret(greeting, offer, &key)) {
+    struct cluster_secret secret;
+    if (!open_secret(gate, greeting, offer, &secret)) {
         return;
     }
     if (!gate->has_map) {
         /* A stranger's offer must not interrupt an admission. */
         if (directory_now_ms(gate->login.directory) >= gate->agreed_at_ms) {
-            keep_secret(gate, key, is_peer_settled(greeting));
+            keep_secret(gate, secret, is_peer_settled(greeting));
         }
         return;
     }
-    const struct greeting *holder = find_holder(gate, &key);
-    if (holder != NULL && is_better(gate, &key, is_peer_settled(holder))) {
-        keep_secret(gate, key, is_peer_settled(holder));
+    const struct greeting *holder = find_holder(gate, &secret.key);
+    if (holder != NULL && is_better(gate, &secret, is_peer_settled(holder))) {
+        keep_secret(gate, secret, is_peer_settled(holder));
     }
 }
 
@@ -408,7 +422,7 @@ static void receive_on_accepted(struct gate *gate,
                greeting_verify(greeting, message, &gate->secret.key)) {
         greeting->is_proven = true;
         if (is_peer_settled(greeting)) {
-            keep_secret(gate, gate->secret.key, true);
+            keep_secret(gate, gate->secret, true);
         }
     } else if (message->kind == GREETING_LOGIN && may_prove && gate->is_closed &&
                greeting->has_keys && peer_login_check(&gate->login, greeting, message)) {
@@ -416,7 +430,7 @@ static void receive_on_accepted(struct gate *gate,
         if (greeting->peer.cluster_id != 0 && !is_ours(gate, &greeting->peer)) {
             gate->twin_id = greeting->peer.cluster_id;
         }
-        seal_secret(gate, greeting, GREETING_GRANT, out);
+        seal_secret(gate, greeting, GREETING_GRANT, &NO_KEY, out);
         greeting->has_keys = false;
     }
 }
@@ -546,8 +560,8 @@ static void log_waits(struct gate *gate, uint64_t now_ms)
         log_refusal(gate);
     } else if (lacking != NODE_NONE) {
         log_event(LOG_WARN, "peer_secret_waits", "node=%u reason=\"%s\"", lacking,
-                  "it lacks the cluster's secret, which is offered to whoever answers for it at "
-                  "its address: start that node, or remove it");
+                  "it lacks the cluster's secret, which is still offered at its address: start "
+                  "that node, or remove it");
     }
 }
 
@@ -564,11 +578,12 @@ static void tick(struct gate *gate, uint64_t now_ms)
     gate->tick_at_ms = now_ms + TICK_MS;
     follow_time(gate, now_ms);
     if (gate->is_closed && !gate->guard.has_secret) {
-        keep_secret(gate, gate->host.draw(gate->host.context), false);
+        const struct secret key = gate->host.draw(gate->host.context);
+        keep_secret(gate, (struct cluster_secret){.key = key, .former = *former_of(gate)}, false);
     }
     if (gate->is_closed && has_own_secret(gate) && !gate->secret.is_settled && !gate->has_news &&
         !gate->guard.is_agreeing && find_lacking_member(gate) == NODE_NONE) {
-        keep_secret(gate, gate->secret.key, true);
+        keep_secret(gate, gate->secret, true);
     }
     if (has_own_secret(gate)) {
         greet_owed(gate);
@@ -579,11 +594,14 @@ static void tick(struct gate *gate, uint64_t now_ms)
 static void follow_map(struct gate *gate, uint64_t now_ms)
 {
     const struct cluster_map *map = map_of(gate);
-    const bool is_closed = is_closed_now(gate);
     const bool is_new = !gate->has_map && map != NULL;
+    const bool has_joined = joining_has_joined(node_of(gate)->control);
+    /* A cluster that this node has founded, or joined with a secret, is closed from the start. */
+    struct directory *directory = gate->host.front->directory;
+    directory->awaits_members &= !is_new || (has_joined && !gate->guard.has_secret);
+    const bool is_closed = is_closed_now(gate);
     /* Only a member that this node has joined can confirm a provisional secret. */
-    if (gate->is_provisional &&
-        (is_new ? !joining_has_joined(node_of(gate)->control) : is_closed && !gate->is_closed)) {
+    if (gate->is_provisional && (is_new ? !has_joined : is_closed && !gate->is_closed)) {
         gate->guard.has_secret = false;
     }
     if (is_closed != gate->is_closed || (is_new && gate->guard.has_secret)) {
@@ -595,10 +613,9 @@ static void follow_map(struct gate *gate, uint64_t now_ms)
     gate->has_map = map != NULL;
     gate->is_provisional |= map == NULL;
     gate->is_closed = is_closed;
-    gate->was_open =
-        map != NULL && (gate->was_open || !(is_closed || gate->login.directory->awaits_members));
+    gate->was_open = map != NULL && (gate->was_open || !(is_closed || directory->awaits_members));
     if (!is_closed && is_settled_here(gate) && gate->store_error == Q_OK) {
-        keep_secret(gate, gate->secret.key, false);
+        keep_secret(gate, gate->secret, false);
     }
 }
 
@@ -606,7 +623,7 @@ int gate_new(const struct gate_host *host, struct gate **out_gate, char *error, 
 {
     struct cluster_secret secret = {0};
     const int err = secret_file_load(host->files, &secret);
-    if (err != Q_OK && err != Q_ENOTFOUND) {
+    if (err != Q_OK && err != Q_ENOTFOUND && err != Q_EAGAIN) {
         (void)snprintf(error, error_size,
                        "the file " SECRET_PATH " of the data directory cannot be used: %s. Copy it "
                        "from another member",
@@ -630,10 +647,10 @@ int gate_new(const struct gate_host *host, struct gate **out_gate, char *error, 
     gate->must_share = true;
     struct directory *directory = host->front->directory;
     directory->has_plain_peers = !host->demands_tls;
-    /* A member of an open cluster has been restarted with a password file. */
-    directory->awaits_members = initial != NULL && !directory->has_token && gate->has_map &&
-                                map_of(gate)->node_count > 1 && !gate->guard.has_secret &&
-                                !host->demands_tls;
+    /* The password file may close an open cluster, which this node is in or will join. */
+    directory->awaits_members =
+        initial != NULL && !directory->has_token && !host->demands_tls &&
+        (!gate->has_map || (map_of(gate)->node_count > 1 && err == Q_ENOTFOUND));
     const uint64_t now_ms = directory_now_ms(host->front->directory);
     follow_map(gate, now_ms);
     follow_time(gate, now_ms);
@@ -685,10 +702,10 @@ void gate_receive_local(struct gate *gate, const struct frame *frame)
     struct cluster_secret secret;
     memcpy(&secret, frame->body.data, sizeof secret);
     const bool takes = gate->has_map
-                           ? is_ours(gate, frame) && is_better(gate, &secret.key, secret.is_settled)
+                           ? is_ours(gate, frame) && is_better(gate, &secret, secret.is_settled)
                            : frame->cluster_id != 0 || secret.is_settled > gate->secret.is_settled;
     if (takes) {
-        keep_secret(gate, secret.key, secret.is_settled);
+        keep_secret(gate, secret, secret.is_settled);
     } else if (has_own_secret(gate)) {
         const bool differs = memcmp(&secret, &gate->secret, sizeof secret) != 0;
         gate->must_share |=

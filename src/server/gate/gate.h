@@ -11,6 +11,7 @@
  * is *settled* when all members have proved it, and is then neither offered nor replaced. Another
  * node gets it for the password of `admin` (peer_login.h), or because an administrator invites its
  * address. Without TLS, a cluster is closed only while all members are up (front/acl/closing.h).
+ * While a secret is replaced, members seal the new one with the old, and take none that is not.
  *
  * The gate has no sockets, clock or randomness of its own, so the simulator runs it.
  */

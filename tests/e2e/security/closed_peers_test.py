@@ -79,7 +79,8 @@ class Nodes(Serve):
         self.wait_settled(self.founders)
         for node in self.founders:
             self.processes[node].kill()
-            (self.data_directory(node) / "secret").unlink()
+            directory = self.data_directory(node)
+            (directory / "secret").rename(directory / "secret.old")
         for node in set(self.founders) - {absent}:
             self.start(node)
 
@@ -312,6 +313,41 @@ def unsettled():
         nodes.start(1)
         nodes.wait_settled(nodes.founders)
         nodes.expect_member(2)
+
+
+@case("while the secret is replaced, a member's address without the old one gets and gives none")
+def replacing():
+    with Nodes(3) as nodes:
+        nodes.found()
+        nodes.close_without(3)
+        nodes.start(4, cluster=None, join=nodes.address(1), admin_password_file=file_with(PASSWORD))
+        nodes.expect_member(4)
+        shutil.copytree(nodes.data_directory(3), nodes.data_directory(5))
+        (nodes.data_directory(5) / "secret.old").unlink()
+        nodes.start(3, data_dir=nodes.data_directory(5))
+        wait_until(lambda: re.search("event=peer_(not_admitted|secret_settled)", nodes.log(3)),
+                   WAIT_S, "the others' answer")
+        for node in (1, 2, 4):
+            expect(nodes.secret(node) != nodes.secret(5), f"it shares a secret with {node}")
+        nodes.processes[3].kill()
+        nodes.start(3)
+        nodes.wait_settled([1, 2, 3, 4])
+        nodes.expect_member(3)
+        expect(not list(nodes.data_directory(3).glob("secret.*")), "the old secret is kept")
+
+
+@case("a node that joins with a password file closes no cluster while a member is down")
+def joining_open():
+    with Nodes(3) as nodes:
+        nodes.found()
+        nodes.processes[3].kill()
+        nodes.start(4, cluster=None, join=nodes.address(1), admin_password_file=file_with(PASSWORD))
+        nodes.wait_for_log(4, "event=(admin_refused .*node 3 is down|peer_secret_waits)")
+        for node in (1, 2, 4):
+            expect(not (nodes.data_directory(node) / "secret").exists(), "it has a secret")
+        nodes.start(3)
+        nodes.wait_settled([1, 2, 3, 4])
+        nodes.expect_member(4)
 
 
 @case("with the password file, founders with cells get one secret, and an emptied one comes back")
