@@ -178,6 +178,10 @@ void merged_answered(struct merged *merged,
         merged->members[ask->replaced[i]].removed = change;
         note_gone(&merged->members[ask->replaced[i]], ask);
     }
+    /* The reply of an increment shows the counter as a read does. */
+    if (ask->op <= MERGED_GET && change.is_on_many && number > merged->shown) {
+        merged->shown = number;
+    }
     switch (ask->op) {
     case MERGED_INCR:
         merged->on_many += change.is_on_many;
@@ -192,9 +196,6 @@ void merged_answered(struct merged *merged,
                              ask->client, (long long)number, (long long)ask->least, merged->asked);
         }
         *known = number > *known ? number : *known;
-        if (is_by_quorum(ask->level) && number > merged->shown) {
-            merged->shown = number;
-        }
         return;
     case MERGED_SADD: merged->members[ask->member].added = change; return;
     case MERGED_SREM:

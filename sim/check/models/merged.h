@@ -7,7 +7,7 @@
  *
  * It requires:
  * - A quorum read finds everything that a quorum had acknowledged before the read was sent, and
- *   never counts less than an earlier quorum read.
+ *   never counts less than an earlier quorum read or increment has shown.
  * - A read at level `causal` or above finds what its client has done, and counts no less than that
  *   client has seen and added.
  * - A removed member stays away: from quorum reads once a quorum has taken or shown its removal,
@@ -52,7 +52,7 @@ struct merged {
     uint32_t asked;                    /* Increments sent, whatever their outcome. */
     uint32_t on_many;                  /* Increments acknowledged by a quorum. */
     uint32_t taken[MERGED_NODES_MAX];  /* Acknowledged increments, by origin node. */
-    int64_t shown;                     /* The highest count that a quorum read has found. */
+    int64_t shown;                     /* The highest count that a quorum has shown. */
     int64_t known[CAUSAL_CLIENTS_MAX]; /* By client: the count that it has seen and added. */
     size_t member_count;
     struct merged_member members[MERGED_MEMBERS_MAX];

@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "core/leaderless/crdt/crdt.h"
 #include "sim/fault/budget.h"
+#include "sim/fault/kinds.h"
 #include "sim/world/draw.h"
 #include "sim/world/world.h"
 
@@ -206,6 +207,21 @@ static void begin_session(struct causal_client *client)
     }
 }
 
+/* Lets only one node hear the host for a while. Random faults seldom do that. */
+static void narrow_links(struct world *world, node_id host)
+{
+    const node_id count = world->options.node_count;
+    struct partition *partition = faults_partition_new(world);
+    if (partition == NULL) {
+        return;
+    }
+    for (node_id peer = 1; peer <= count; peer++) {
+        partition->blocks[host][peer] = peer != host && peer != host % count + 1;
+    }
+    world_trace(world, "only the next node hears node %u", host);
+    faults_partition_begin(world, partition, 40 * MILLISECOND);
+}
+
 /* Draws an operation on the CRDT counter or set. Returns false if none is drawn or possible. */
 static bool draw_merging(struct causal_client *client)
 {
@@ -220,12 +236,20 @@ static bool draw_merging(struct causal_client *client)
     }
     const bool keeps_siblings = world->causal_workload.keeps_siblings;
     const bool is_hash = world->causal_workload.merged.is_hash;
-    if (!keeps_siblings && !prng_chance(&client->prng, is_hash ? 2 : 1, 4)) {
+    /* A majority of five replicas can lack a write that two have. Only many counts meet that. */
+    const bool counts = world->options.rover_replication == 5 && prng_chance(&client->prng, 3, 4);
+    if (!counts && !keeps_siblings && !prng_chance(&client->prng, is_hash ? 2 : 1, 4)) {
         return false;
     }
-    *ask = (struct merged_ask){.op = (enum merged_op)prng_below(&client->prng, 5),
+    *ask = (struct merged_ask){.op = (enum merged_op)prng_below(&client->prng, counts ? 2 : 5),
                                .client = client->number};
-    ask->level = (enum causal_level)prng_below(&client->prng, 4);
+    const enum causal_level drawn = (enum causal_level)prng_below(&client->prng, 4);
+    ask->level = counts ? CAUSAL_QUORUM : drawn;
+    if (counts && ask->op == MERGED_INCR && world->options.fault_interval_us[FAULT_LINK] > 0 &&
+        prng_chance(&client->prng, 1, 8)) {
+        ask->level = CAUSAL_ONE;
+        narrow_links(world, client->host);
+    }
     if (is_hash && ask->op < MERGED_SADD && prng_chance(&client->prng, 1, 2)) {
         /* Prefer hash operations: writes of one field must conflict, and be read before the
          * next. */

@@ -200,29 +200,24 @@ static bool check_size(struct round *round,
     return true;
 }
 
-/* A delta leaves out what is already removed. Returns whether `held` has a removal that the write's
- * level needs on more replicas than are known to have it. This node's own writes precede the delta
- * in its stream. */
-static bool has_unconfirmed_removal(const struct round *round, const struct crdt *held)
+/* A delta leaves out what it builds on. Returns whether `held` has a write that the round's level
+ * needs on more replicas than are known to have it. This node's own writes precede the delta in its
+ * stream, and any other is both here and at its origin. */
+static bool has_unconfirmed_write(const struct round *round, const struct crdt *held)
 {
-    if (round->level < LEADERLESS_QUORUM) {
-        return false;
-    }
+    const node_id self = round->shards->ctx->self;
+    const struct holders holders = leaderless_holders(round->shards, round->request->group);
+    const uint32_t here = 1U << holders_place(&holders, self);
     struct vector known = round->past_stage == QUERY_DONE ? round->past.common : (struct vector){0};
     vector_raise_floor(&known, round->shards->stable.time);
-    (void)vector_raise(&known, (struct dot){UINT64_MAX, round->shards->ctx->self});
-    if (vector_dominates(&known, &held->seen)) {
-        return false;
-    }
-    struct reader r = reader_of(held->bytes);
-    struct crdt_entry entry;
-    while (crdt_next(&r, &entry)) {
-        if ((entry.is_gone || entry.kind == CRDT_ENTRY_COVER) &&
-            !vector_covers(&known, crdt_arrival(&entry))) {
-            return true;
+    for (size_t i = 0; i < holders.count; i++) {
+        const struct holder *holder = &holders.members[i];
+        if (holder->node == self ||
+            (holder->is_live && holders_suffice(&holders, round->level, here | 1U << i))) {
+            (void)vector_raise(&known, (struct dot){UINT64_MAX, holder->origin});
         }
     }
-    return false;
+    return !vector_dominates(&known, &held->seen);
 }
 
 static bool change_elements(struct round *round,
@@ -243,8 +238,6 @@ static bool change_elements(struct round *round,
     round->answer = (int64_t)(round_find_gap(round, round_replica(round), &gap)
                                   ? crdt_change_unseen(held, dot, &change, w)
                                   : crdt_change(held, dot, &change, w));
-    round->writes_back = change.is_removal && (size_t)round->answer < change.count &&
-                         has_unconfirmed_removal(round, held);
     heap_free(elements);
     const struct cluster_keyspace *keyspace = keyspace_of(round);
     return check_size(round, held, w,
@@ -367,9 +360,7 @@ bool crdt_store_write(struct round *round,
     } else if (!make_merge_delta(round, &held, record->version.dot, &w)) {
         return false;
     }
-    if (!is_addition) {
-        round->writes_back = has_unconfirmed_removal(round, &held);
-    }
+    round->writes_back = round->level >= LEADERLESS_QUORUM && has_unconfirmed_write(round, &held);
     struct cover_gap gap;
     if (!is_addition && round_find_gap(round, replica, &gap)) {
         Q_MARK(LEADERLESS_COVERED);

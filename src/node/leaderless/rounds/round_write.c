@@ -169,7 +169,7 @@ static bool begin_write(struct round *round,
 /* Returns the record that brings the write to a replica ahead of its stream, or NULL. A CRDT delta
  * that is merged out of order would make the value claim the origin's earlier writes. So a joining
  * replica, which a quorum may need, gets the whole value instead, and any other gets nothing,
- * unless the write relies on a removal that the replica may lack. */
+ * unless the write builds on another that the replica may lack. */
 static const struct payload *record_for(struct round *round, const struct holder *holder)
 {
     if (!leaderless_record_merges(payload_bytes(round->record))) {

@@ -164,6 +164,31 @@ TEST(a_quorum_removal_spreads_the_removal_that_it_finds)
     }
 }
 
+/* Only nodes 1 and 2 of five have the `causal` write, and they are cut off after the next one. */
+TEST(a_quorum_write_spreads_the_writes_that_it_builds_on)
+{
+    static const struct sequence built[] = {
+        {{OP_INCRBY, {NULL}, 5}, {OP_INCRBY, {NULL}, 1}, "16", {OP_GET, {NULL}, 0}, "16"},
+        {{OP_SET, {"20"}, 0}, {OP_INCRBY, {NULL}, 1}, "21", {OP_GET, {NULL}, 0}, "21"},
+        {{OP_DEL, {NULL}, 0}, {OP_SADD, {"m"}, 0}, "1", {OP_SCARD, {NULL}, 0}, "1"},
+        {{OP_DEL, {NULL}, 0}, {OP_HSET, {"f", "v"}, 0}, "1", {OP_HLEN, {NULL}, 0}, "1"},
+    };
+    for (size_t i = 0; i < sizeof built / sizeof built[0]; i++) {
+        loose_open(5, 5, 1);
+        loose_set(1, LEVEL_ALL, "key", "10");
+        loose_settle();
+        for (node_id node = 3; node <= 5; node++) {
+            world_cut(&world, 1, node, true);
+        }
+        (void)run(1, LEVEL_CAUSAL, "key", built[i].first);
+        root_run_for(&world, 10);
+        REQUIRE(is(run(2, LEVEL_QUORUM, "key", built[i].second), built[i].reply));
+        loose_cut_off(2, true);
+        EXPECT(is(run(3, LEVEL_QUORUM, "key", built[i].read), built[i].result));
+        loose_close();
+    }
+}
+
 static void heal(void)
 {
     loose_cut_off(3, false);
