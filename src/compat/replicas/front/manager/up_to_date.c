@@ -1,7 +1,6 @@
 #include "compat/replicas/front/manager/up_to_date.h"
 
 #include "base/hash.h"
-#include "base/min_max.h"
 #include "base/os/heap_array.h"
 #include "compat/replicas/front/manager/manager.h"
 
@@ -18,9 +17,9 @@ struct bucket {
     /* When the node last missed a write, or joined `members`. A /status page from before that time
      * proves nothing. */
     uint64_t changed_at[NODES_MAX];
-    /* All changes after `written_since` were writes of one origin, up to `last_write`. So a node
-     * that covers it has missed none of them. Zero = the last one was not. */
-    struct dot last_write;
+    /* All changes after `written_since` were writes that `written` covers. So a node that covers it
+     * has missed none of them. */
+    struct vector written;
     uint64_t written_since;
 };
 
@@ -55,13 +54,12 @@ static void set_members(struct replicas_up_to_date *sets,
                         uint32_t changed,
                         struct dot write)
 {
-    const bool continues = write.origin == bucket->last_write.origin;
-    bucket->last_write =
-        continues && write.hlc < bucket->last_write.hlc ? bucket->last_write : write;
     sets->clock++;
+    if (write.hlc == 0 || !vector_raise(&bucket->written, write)) {
+        bucket->written.count = 0;
+        bucket->written_since = sets->clock;
+    }
     for (size_t i = 0; i < NODES_MAX; i++) {
-        bucket->written_since =
-            max_u64(bucket->written_since, continues ? 0 : bucket->changed_at[i]);
         bucket->changed_at[i] = (changed >> i & 1) != 0 ? sets->clock : bucket->changed_at[i];
     }
     sets->is_unsaved |= members != bucket->members;
@@ -98,9 +96,8 @@ static void admit(struct replicas_up_to_date *sets,
 {
     uint32_t unchanged = 0;
     for (size_t i = 0; i < NODES_MAX; i++) {
-        const bool has_writes = bucket->last_write.hlc != 0 &&
-                                bucket->written_since <= coverage->since &&
-                                vector_covers(&coverage->applied[i], bucket->last_write);
+        const bool has_writes = bucket->written_since <= coverage->since &&
+                                vector_dominates(&coverage->applied[i], &bucket->written);
         unchanged |= bucket->changed_at[i] <= coverage->since || has_writes ? 1U << i : 0;
     }
     const uint32_t members = bucket->members & coverage->with_data;

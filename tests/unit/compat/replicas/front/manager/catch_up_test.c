@@ -10,6 +10,7 @@ static const struct replicas_bucket BUCKET = {.shard = 4};
 static struct replicas replicas;
 /* For each place, the time of the last write that its replica has, or one of the above. */
 static int times[2];
+static int second_time; /* The same for origin 2, at place 1. */
 
 static uint64_t no_time(void *context)
 {
@@ -48,9 +49,9 @@ static int serve(void *context,
     if (time != FILLING) {
         buf_append_format(out,
                           ",\"shards\":[{\"id\":4,\"keyspace\":\"replicas\",\"replicas\":[1,2]}],"
-                          "\"leaderless\":{\"vectors\":{\"4\":{\"applied\":{\"1\":\"%d\"},"
-                          "\"last_write\":{\"1\":\"%d\"}}}}",
-                          time, time);
+                          "\"leaderless\":{\"vectors\":{\"4\":{\"applied\":{\"1\":\"%d\","
+                          "\"2\":\"%d\"},\"last_write\":{\"1\":\"%d\"}}}}",
+                          time, place == 1 ? second_time : 0, time);
     }
     buf_append_text(out, "}");
     return time != STOPPED ? 200 : 0;
@@ -74,6 +75,7 @@ static void write_alone(hlc_time time, origin_id origin)
 /* Place 0 is the only replica, and has a write of the time 10. */
 static void begin(void)
 {
+    second_time = 0;
     up_to_date_deinit(&replicas);
     replicas = (struct replicas){.env = {.monotonic_ms = no_time,
                                          .lock = no_lock,
@@ -107,7 +109,20 @@ TEST(a_replica_joins_once_it_also_covers_the_writes_after_that_page)
     up_to_date_deinit(&replicas);
 }
 
-TEST(a_page_from_before_a_write_of_an_unknown_or_other_origin_admits_nobody)
+TEST(a_replica_joins_once_it_covers_later_writes_of_two_origins)
+{
+    begin();
+    write_alone(15, 2);
+    write_alone(20, 1);
+    second_time = 14;
+    EXPECT(review(STOPPED, 20) == 1);
+    second_time = 15;
+    EXPECT(review(STOPPED, 19) == 1);
+    EXPECT(review(STOPPED, 20) == 3);
+    up_to_date_deinit(&replicas);
+}
+
+TEST(a_page_from_before_an_unknown_or_missed_write_admits_nobody)
 {
     static const struct dot missed[] = {{0, 0}, {15, 2}};
     for (size_t i = 0; i < 2; i++) {
