@@ -89,22 +89,26 @@ static bool has_map_of(const json_t *status, const json_t *goal)
     return replicas_json_number(status, "map_version") >= replicas_json_number(goal, "map_version");
 }
 
-/* Returns the nodes of `goal` whose map and writes to the shard the node with `status` has. A node
- * without a vector has handed its writes to the replicas of its map. */
-static uint32_t find_covered(const json_t *status,
-                             const struct vector *applied,
-                             int64_t shard,
-                             const struct statuses *goal)
+/* Notes whose map and writes each holder of the shard has. Returns whether each listed node has
+ * those of all. A node without a vector has handed its writes to the replicas of its map. */
+static bool note_covered(const struct statuses *now,
+                         const struct statuses *goal,
+                         struct replicas_coverage *coverage)
 {
-    uint32_t covered = 0;
-    for (size_t i = 0; i < NODES_MAX; i++) {
-        const json_t *other = goal->of[i];
-        const struct vector written = times_of(vector_of(other, shard), "last_write");
-        if (other != NULL && has_map_of(status, other) && vector_dominates(applied, &written)) {
-            covered |= 1U << i;
+    bool have_reached = true;
+    for (size_t k = 0; k < NODES_MAX; k++) {
+        const json_t *other = goal->of[k];
+        const struct vector written = times_of(vector_of(other, coverage->shard), "last_write");
+        for (size_t i = 0; i < NODES_MAX && other != NULL; i++) {
+            if (i != k && (coverage->listed >> i & 1) != 0) {
+                const bool covers = has_map_of(now->of[i], other) &&
+                                    vector_dominates(&coverage->applied[i], &written);
+                coverage->covered[i] |= covers ? (coverage->holders >> i & 1) << k : 0;
+                have_reached = have_reached && covers;
+            }
         }
     }
-    return covered;
+    return have_reached;
 }
 
 /* Returns the shard's element of `shards`, which it appends if it is new. */
@@ -136,12 +140,8 @@ static bool compare(struct replicas *replicas,
     bool have_reached = true;
     for (size_t i = 0; i < NODES_MAX; i++) {
         const json_t *status = now->of[i];
-        uint32_t others = 0;
         for (size_t k = 0; k < NODES_MAX && status != NULL; k++) {
-            if (k != i && goal->of[k] != NULL) {
-                others |= 1U << k;
-                have_reached = have_reached && has_map_of(status, goal->of[k]);
-            }
+            have_reached &= k == i || goal->of[k] == NULL || has_map_of(status, goal->of[k]);
         }
         const json_t *shards = json_object_get(status, "shards");
         for (size_t k = 0; k < json_array_size(shards); k++) {
@@ -150,18 +150,17 @@ static bool compare(struct replicas *replicas,
             }
             blank.shard = replicas_json_number(json_array_get(shards, k), "id");
             const json_t *vector = vector_of(status, blank.shard);
-            struct vector applied = times_of(vector, "applied");
-            vector_raise_floor(&applied,
+            struct replicas_coverage *coverage = find_coverage(&coverages, &count, &blank);
+            coverage->listed |= 1U << i;
+            coverage->covered[i] = vector != NULL ? 1U << i : 0;
+            coverage->holders |= coverage->covered[i];
+            coverage->applied[i] = times_of(vector, "applied");
+            vector_raise_floor(&coverage->applied[i],
                                number_of(json_string_value(json_object_get(vector, "floor"))));
-            const uint32_t covered = find_covered(status, &applied, blank.shard, goal) | 1U << i;
-            have_reached = have_reached && (others & ~covered) == 0;
-            if (vector != NULL) {
-                struct replicas_coverage *coverage = find_coverage(&coverages, &count, &blank);
-                coverage->holders |= 1U << i;
-                coverage->covered[i] = covered;
-                coverage->applied[i] = applied;
-            }
         }
+    }
+    for (size_t i = 0; i < count; i++) {
+        have_reached &= note_covered(now, goal, &coverages[i]);
     }
     up_to_date_admit(replicas, coverages, count);
     heap_free(coverages);

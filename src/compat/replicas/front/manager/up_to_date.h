@@ -52,6 +52,7 @@ struct replicas_coverage {
     int64_t shard;
     uint64_t since;              /* up_to_date_now, before the first of the pages was asked for. */
     uint32_t with_data;          /* The nodes that have a data directory. */
+    uint32_t listed;             /* The nodes whose map gives them a replica. */
     uint32_t holders;            /* The nodes that serve with a complete replica. */
     uint32_t covered[NODES_MAX]; /* For each holder, the nodes whose writes it has. */
     struct vector applied[NODES_MAX]; /* For each holder, its version vector. */
