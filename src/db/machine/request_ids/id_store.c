@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/mark.h"
+#include "base/min_max.h"
 #include "base/os/heap.h"
 #include "core/cluster/slot.h"
 #include "db/machine/machine_private.h"
@@ -303,7 +304,8 @@ static int add_named(struct machine *machine,
  *
  * The first user of an id gets the name that the client gave it, and the contents begin with the
  * owner. Later users get names of their own. So an id without an owner, which an earlier release
- * has stored or a node at cluster version 7 sends, matches the same id with one, in both orders. */
+ * has stored or a node at cluster version 7 sends, matches the same id with one, in both orders.
+ * Where a reshard brings both together, each keeps its row. */
 
 /* A trial run stores nothing. It gets its user's rows from the shards, and gives them back. */
 static struct bytes owner_of(const struct machine *machine, const struct id_key *key)
@@ -319,32 +321,83 @@ static struct id_key first_key(const struct id_key *key, struct bytes owner)
     return first;
 }
 
-static struct id_key second_key(const struct id_key *key, uint8_t room[REQUEST_ID_OWNED_SIZE_MAX])
+static struct id_key second_key(const struct id_key *first,
+                                struct bytes owner,
+                                uint8_t room[REQUEST_ID_OWNED_SIZE_MAX])
 {
-    Q_CHECK(key->id.size <= REQUEST_ID_OWNED_SIZE_MAX);
-    memcpy(room, key->id.data, key->id.size);
-    room[key->id.size - REQUEST_ID_OWNER_SIZE] = SECOND_OWNER_MARK;
-    return id_key_of(key->slot, bytes_of(room, key->id.size));
+    struct writer w = writer_of(room, REQUEST_ID_OWNED_SIZE_MAX);
+    write_bytes(&w, first->id);
+    write_u8(&w, SECOND_OWNER_MARK);
+    write_bytes(&w, owner.size > 0 ? bytes_of(owner.data + 1, owner.size - 1) : owner);
+    Q_CHECK(!w.failed);
+    return id_key_of(first->slot, bytes_of(room, writer_size(&w)));
+}
+
+/* Removes the owner from the start of a row's contents, and returns it; empty if there is none. */
+static struct bytes cut_owner(struct bytes *contents)
+{
+    if (contents->size <= REQUEST_ID_OWNER_SIZE || contents->data[0] != REQUEST_ID_OWNER_MARK) {
+        return bytes_of(NULL, 0);
+    }
+    struct reader r = reader_of(*contents);
+    const struct bytes owner = read_bytes(&r, REQUEST_ID_OWNER_SIZE);
+    *contents = read_bytes(&r, reader_left(&r));
+    return owner;
+}
+
+/* Finds the row of exactly this owner, which may be none. */
+static int find_own(struct machine *machine,
+                    const struct id_key *first,
+                    struct bytes owner,
+                    struct value *out_value)
+{
+    const int err = find_named(machine, first, out_value);
+    if (err != Q_OK || !out_value->exists || bytes_equal(owner, cut_owner(&out_value->contents))) {
+        return err;
+    }
+    value_release(machine, out_value);
+    machine->ids.shared_end_ms = max_u64(machine->ids.shared_end_ms, first->ms + 1);
+    uint8_t room[REQUEST_ID_OWNED_SIZE_MAX];
+    const struct id_key second = second_key(first, owner, room);
+    return find_named(machine, &second, out_value);
 }
 
 int id_store_find(struct machine *machine, const struct id_key *key, struct value *out_value)
 {
     const struct bytes owner = owner_of(machine, key);
     const struct id_key first = first_key(key, owner);
-    const int err = find_named(machine, &first, out_value);
-    struct reader r = reader_of(out_value->contents);
-    const struct bytes stored = read_bytes(&r, REQUEST_ID_OWNER_SIZE);
-    if (err != Q_OK || r.failed || stored.data[0] != REQUEST_ID_OWNER_MARK) {
+    int err = find_own(machine, &first, owner, out_value);
+    if (err != Q_OK || out_value->exists || key->ms >= machine->ids.shared_end_ms) {
         return err;
     }
-    if (owner.size == 0 || bytes_equal(owner, stored)) {
-        out_value->contents = read_bytes(&r, reader_left(&r));
-        return Q_OK;
+    if (owner.size > 0) {
+        return find_own(machine, &first, bytes_of(NULL, 0), out_value);
     }
-    value_release(machine, out_value);
+    err = find_named(machine, &first, out_value);
+    (void)cut_owner(&out_value->contents);
+    return err;
+}
+
+static int add_owned(struct machine *machine,
+                     const struct id_key *first,
+                     struct bytes owner,
+                     struct bytes contents,
+                     bool may_pack)
+{
+    struct value there = {0};
+    int err = first->ms < machine->ids.shared_end_ms ? find_named(machine, first, &there) : Q_OK;
     uint8_t room[REQUEST_ID_OWNED_SIZE_MAX];
-    const struct id_key second = second_key(key, room);
-    return find_named(machine, &second, out_value);
+    const struct id_key key = there.exists ? second_key(first, owner, room) : *first;
+    struct buf owned = {0};
+    if (!there.exists && owner.size > 0) {
+        buf_append(&owned, owner);
+        buf_append(&owned, contents);
+        contents = buf_bytes(&owned);
+    }
+    value_release(machine, &there);
+    err = err == Q_OK ? add_named(machine, &key, contents, may_pack) : err;
+    buf_deinit(&owned);
+    return err;
 }
 
 int id_store_add(struct machine *machine,
@@ -353,28 +406,24 @@ int id_store_add(struct machine *machine,
                  bool may_pack)
 {
     const struct bytes owner = owner_of(machine, key);
-    if (owner.size == 0) {
-        return add_named(machine, key, contents, may_pack);
-    }
     const struct id_key first = first_key(key, owner);
+    return add_owned(machine, &first, owner, contents, may_pack);
+}
+
+int id_store_take(struct machine *machine, const struct id_key *key, struct bytes contents)
+{
+    const struct id_key first = first_key(key, owner_of(machine, key));
+    /* The row of an id's first user begins with the owner. Here, another user may be the first. */
+    const struct bytes owner =
+        first.id.size < key->id.size ? owner_of(machine, key) : cut_owner(&contents);
+    if (owner.size > 0 && first.id.size > REQUEST_ID_SIZE_MAX) {
+        return Q_EPROTO;
+    }
     struct value there;
-    int err = find_named(machine, &first, &there);
-    const bool is_taken = there.exists;
+    const int err = find_own(machine, &first, owner, &there);
+    const bool is_new = err == Q_OK && !there.exists;
     value_release(machine, &there);
-    if (err != Q_OK) {
-        return err;
-    }
-    if (is_taken) {
-        uint8_t room[REQUEST_ID_OWNED_SIZE_MAX];
-        const struct id_key second = second_key(key, room);
-        return add_named(machine, &second, contents, may_pack);
-    }
-    struct buf owned = {0};
-    buf_append(&owned, owner);
-    buf_append(&owned, contents);
-    err = add_named(machine, &first, buf_bytes(&owned), may_pack);
-    buf_deinit(&owned);
-    return err;
+    return is_new ? add_owned(machine, &first, owner, contents, false) : err;
 }
 
 /* ---- forgetting and unpacking ---- */

@@ -26,6 +26,7 @@ struct id_store {
      * differ between replicas. */
     uint64_t rows_end_ms;
     uint64_t pages_end_ms;
+    uint64_t shared_end_ms; /* Likewise: no lookup of such a time has met another owner's row. */
     /* The next two fields mirror the row "id pages" of the META space. */
     uint64_t unpack_from_ms; /* Earlier pages have become rows; 0 = unpacking has not begun. */
     bool may_have_pages;     /* The row exists. */
@@ -52,6 +53,9 @@ int id_store_add(struct machine *machine,
                  const struct id_key *key,
                  struct bytes contents,
                  bool may_pack);
+/* Stores a row of a reshard or a transaction, unless its owner has one. Fails as id_store_add does,
+ * or with Q_EPROTO. */
+int id_store_take(struct machine *machine, const struct id_key *key, struct bytes contents);
 /* Deletes a row of ID_ORDER and the ids that it stands for: `count` ids of `size` bytes, as they
  * were before the running entry. */
 void id_store_forget(struct machine *machine, struct bytes order, uint64_t count, uint64_t size);

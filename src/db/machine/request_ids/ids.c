@@ -299,25 +299,10 @@ int ids_take(struct machine *machine, struct bytes row_key, struct bytes reply)
         return Q_EPROTO;
     }
     const uint16_t slot = (uint16_t)(row_key.data[5] << 8 | row_key.data[6]);
-    uint8_t room[REQUEST_ID_OWNED_SIZE_MAX];
-    struct writer id = writer_of(room, sizeof room);
-    write_bytes(&id, bytes_of(row_key.data + prefix, row_key.size - prefix));
-    /* The row of an id's first user begins with the owner. Here, another user may be the first. */
-    if (reply.size > REQUEST_ID_OWNER_SIZE && reply.data[0] == REQUEST_ID_OWNER_MARK) {
-        write_bytes(&id, bytes_of(reply.data, REQUEST_ID_OWNER_SIZE));
-        reply = bytes_of(reply.data + REQUEST_ID_OWNER_SIZE, reply.size - REQUEST_ID_OWNER_SIZE);
-    }
-    const struct id_key key = id_key_of(slot, bytes_of(room, writer_size(&id)));
-    if (id.failed || key.name.size == 0) {
-        return Q_EPROTO;
-    }
-    struct value there;
-    int err = id_store_find(machine, &key, &there);
-    if (err == Q_OK && !there.exists) {
-        err = id_store_add(machine, &key, reply, false);
-    }
-    value_release(machine, &there);
-    return err;
+    const struct id_key key =
+        id_key_of(slot, bytes_of(row_key.data + prefix, row_key.size - prefix));
+    const bool is_sound = key.name.size > 0 && key.id.size <= REQUEST_ID_OWNED_SIZE_MAX;
+    return is_sound ? id_store_take(machine, &key, reply) : Q_EPROTO;
 }
 
 bool parse_outcome(struct parse *parse)

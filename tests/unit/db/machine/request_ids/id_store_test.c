@@ -248,3 +248,33 @@ TEST(a_reshard_keeps_the_id_of_a_user_although_another_has_it_in_the_target)
     bench_close(&source);
     bench_close(&target);
 }
+
+TEST(a_reshard_keeps_an_id_without_a_user_and_the_same_id_of_a_user_in_both_directions)
+{
+    for (int round = 0; round < 4; round++) {
+        const uint32_t flags = round % 2 == 0 ? REQUEST_PACK_ID : 0;
+        const bool is_old_copied = round < 2;
+        struct bench source;
+        struct bench target;
+        struct bench next;
+        bench_open(&source);
+        bench_open(&target);
+        bench_open(&next);
+        const uint64_t ms = source.ms;
+        struct bench *of_user = is_old_copied ? &target : &source;
+        (void)apply(of_user, &(struct request){.op = OP_INCRBY, .a = 10, ARGS(T("key"))});
+        EXPECT(count_as(&source, ms, is_old_copied ? NULL : "bob", 0) > 0);
+        EXPECT(count_as(&target, ms, is_old_copied ? "bob" : NULL, flags) > 0);
+        copy_ids(&source, &target);
+        copy_ids(&source, &target);
+        EXPECT(stored_rows(&target) == 2);
+        restart(&target);
+        copy_ids(&target, &next);
+        struct bench *asked = flags != 0 ? &target : &next; /* copy_ids leaves pages behind. */
+        EXPECT(count_as(asked, ms, "ann", 0) == 1 && count_as(asked, ms, NULL, 0) == 1);
+        EXPECT(count_as(asked, ms, "bob", 0) == 11);
+        bench_close(&source);
+        bench_close(&target);
+        bench_close(&next);
+    }
+}
