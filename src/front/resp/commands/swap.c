@@ -180,8 +180,9 @@ static void fail_swap(struct swap *swap)
         resp_print_error_format(&error, "TRYAGAIN", "%s", swap->change.text);
     } else {
         resp_print_error_format(&error, "TRYAGAIN", "%s; nothing was done",
-                                result == Q_ESTALE
-                                    ? "a database has changed meanwhile"
+                                result == Q_ESTALE ? "a database has changed meanwhile"
+                                : swap->stage == STAGE_AWAIT_FLUSHES
+                                    ? "a shard is busy or has no leader"
                                     : "a node does not answer, or its commands do not end");
     }
     answer_client(swap, buf_bytes(&error));

@@ -205,7 +205,8 @@ static void reply_by_count(struct machine *machine, const struct request *asked,
         }
     } else if (asked->level == LEVEL_LINEARIZABLE && locks_hold_shard(machine)) {
         reply_error(reply, "TRYAGAIN", "the shard may be being flushed"); /* SWAPDB relies on it. */
-    } else if (machine->meta.layout.counted_to < KEY_PLACE_END &&
+    } else if (asked->level != LEVEL_LINEARIZABLE && /* SWAPDB needs no count. */
+               machine->meta.layout.counted_to < KEY_PLACE_END &&
                machine_find_any_key(machine) != Q_ENOTFOUND) {
         reply_error(reply, "TRYAGAIN", "the keys are not counted yet");
     } else {

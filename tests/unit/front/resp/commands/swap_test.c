@@ -221,6 +221,20 @@ TEST(a_swap_whose_requests_do_not_end_is_refused_and_released)
     bench_free(bench);
 }
 
+TEST(a_swap_of_database_0_that_cannot_read_a_shard_says_so)
+{
+    struct bench *bench = open_bench();
+    begin_swap(bench);
+    struct buf error = {0};
+    reply_error(&error, "CLUSTERDOWN", "no leader");
+    fake_answer(&bench->node, 0, &error);
+    buf_deinit(&error);
+    turn(bench, SWAP_RELEASE_MS);
+    EXPECT(bench_got(bench, "-TRYAGAIN a shard is busy or has no leader; nothing was done\r\n"));
+    commit_change(bench, CLUSTER_COMMAND_RELEASE);
+    bench_free(bench);
+}
+
 TEST(a_node_that_starts_with_a_hold_serves_nothing_until_its_release_is_committed)
 {
     struct bench *bench = open_bench();

@@ -406,6 +406,28 @@ TEST(dbsize_counts_in_slices_what_there_was_when_it_began)
     world_close(&world);
 }
 
+TEST(the_read_for_swapdb_does_not_wait_until_an_upgraded_shard_has_counted_its_keys)
+{
+    struct world world;
+    struct answer answers[2] = {0};
+    world_prepare(&world, 1);
+    world_start(&world, 1);
+    world_settle(&world);
+    write_many(&world, 1, 0, 30000);
+    groups_replica(world.places[1].node->groups, GROUP_FIRST)->machine.meta.layout.counted_to = 0;
+    for (size_t i = 0; i < 2; i++) {
+        const enum level level = i == 0 ? LEVEL_LINEARIZABLE : LEVEL_LOCAL;
+        answer_ask(&world, 1, &answers[i],
+                   (struct request){.op = OP_DBSIZE, .level = level, .a = DBSIZE_AT_ONCE}, 0);
+    }
+    answer_wait(&world, &answers[0]);
+    EXPECT(answers[0].item.kind == REPLY_ARRAY);
+    EXPECT(answer_starts(&answers[1], "TRYAGAIN the keys are not counted"));
+    answer_deinit(&answers[0]);
+    answer_deinit(&answers[1]);
+    world_close(&world);
+}
+
 /* ---- local reads ---- */
 
 static void ask_local(struct world *world, node_id id, struct answer *answer, uint64_t max_stale_ms)
