@@ -108,9 +108,18 @@ struct swapping {
     uint64_t held;          /* The map version of the hold that closes the gate; 0 = it is open. */
     uint64_t release_at_ms; /* When this node gives up on the hold's coordinator. */
     uint64_t refuse_at_ms;  /* When held requests begin to be refused; 0 = they are. */
+    uint64_t doubt_at_ms;   /* From when the swap may have been answered on another node. */
     keyspace_id ids[2];     /* The held keyspaces, and their numbers before the swap. */
     uint16_t numbers[2];
     bool has_flushed; /* The clients were told to flush their caches during this hold. */
+};
+
+/* The count of a keyspace's keys that INFO got last. */
+struct recent_count {
+    uint64_t until_ms;
+    int64_t keys;
+    int64_t expiring;
+    keyspace_id keyspace;
 };
 
 /* The front end: the state that all sessions of a server share. The caller owns it and fills it in
@@ -189,6 +198,7 @@ struct front {
     struct drops drops;
     struct client_pause pause;
     struct swapping swapping;
+    struct recent_count recent_counts[CLUSTER_KEYSPACES_MAX];
     struct audience *audience; /* Owned (front/pubsub/audience.h); NULL before the first turn. */
     struct tracking *tracking; /* Owned (front/tracking/tracking.h); NULL = nobody tracks keys. */
     struct inbox *inbox; /* Owned (front/pubsub/inbox.h); NULL = nobody has subscribed lately. */

@@ -212,7 +212,7 @@ def disconnected_node():
             client.ok("PUBLISH", "released", 1)
 
 
-@case("INFO keyspace does not show a database as empty while a shard is silent")
+@case("INFO does not show a database as empty while a shard is silent")
 def silent_shard():
     with Serve(3, ["--request-timeout-ms", 2000]) as cluster:
         for node in cluster.all_nodes():
@@ -228,7 +228,12 @@ def silent_shard():
                        "the key is counted")
             cluster.processes[3].kill()
             refused(client, "TRYAGAIN", "INFO", "keyspace")
-            contains(client.ok("INFO"), "role:master")
+            contains(client.ok("INFO"), "db1:keys=1,")
+        with Resp(cluster.standalone(2), WAIT_S) as client:  # This node has never counted them.
+            contains(client.ok("INFO"), "db1:keys=-1,")
+        with Resp(cluster.resp(2), WAIT_S) as client:
+            contains(client.ok("INFO"), "db1:keys=-1,")
+            expect(b"keys=-1" not in client.ok("INFO", "keyspace"), "a count in a description")
 
 
 @case("INFO counts Lua's memory, the allocator's pages and the snapshots that a node has sent")

@@ -8,6 +8,7 @@
 #include "front/resp/cluster/sentinel.h"
 #include "front/resp/cluster/topology.h"
 #include "front/resp/commands/neutral_values.h"
+#include "front/resp/commands/swap_gate.h"
 #include "front/resp/handlers.h"
 #include "front/resp/scripts/function_cache.h"
 #include "front/resp/scripts/scripts.h"
@@ -25,6 +26,8 @@
 /* Clients send INFO when they connect, so it waits only briefly for a remote shard, unless the
  * counts are all that it is asked for. */
 #define COUNT_WAIT_MS 250
+/* How long a count stands in for later ones that fail: two scrapes of a slow monitor. */
+#define COUNT_KEEP_MS 120000
 
 /* Extra bit in a set of sections: `keyspaces` was requested, which is the section `keyspace` with
  * each keyspace's settings, on any listener. */
@@ -33,7 +36,7 @@
 /* The key count of one keyspace. */
 struct key_count {
     struct node_request request;
-    int64_t keys;
+    int64_t keys; /* Unless is_known: an earlier count, or -1. */
     int64_t expiring;
     keyspace_id keyspace;
     bool is_open;
@@ -413,11 +416,11 @@ static void print_description(struct buf *out,
     }
 }
 
-/* Returns NULL if the count is not known. */
+/* Returns NULL for a keyspace that keeps no count. */
 static const struct key_count *count_of(const struct report *report, keyspace_id keyspace)
 {
     for (size_t i = 0; i < report->count_count; i++) {
-        if (report->counts[i].keyspace == keyspace && report->counts[i].is_known) {
+        if (report->counts[i].keyspace == keyspace) {
             return &report->counts[i];
         }
     }
@@ -439,7 +442,7 @@ static void info_keyspace(struct buf *out, const struct report *report)
         }
         const struct key_count *count = count_of(report, keyspace->id);
         if (is_as_redis(report) && (report->sections & WITH_SETTINGS) == 0) {
-            if (count != NULL && count->keys > 0) {
+            if (count != NULL && count->keys != 0) {
                 buf_append_format(out, "db%u:keys=%" PRId64 ",expires=%" PRId64 ",avg_ttl=0\r\n",
                                   (unsigned)keyspace->number, count->keys, count->expiring);
             }
@@ -450,7 +453,7 @@ static void info_keyspace(struct buf *out, const struct report *report)
                               (unsigned)keyspace->number, count->keys, count->expiring);
         }
         print_description(out, report->front->node, keyspace);
-        if (count != NULL) {
+        if (count != NULL && count->is_known) {
             buf_append_format(out, ",keys=%" PRId64 ",expires=%" PRId64, count->keys,
                               count->expiring);
         }
@@ -640,22 +643,39 @@ static void close_one(struct census *census)
     heap_free(census);
 }
 
+/* Monitors take a missing line for an empty database. So a count that has failed is replaced by a
+ * recent one that had keys, or else by -1. */
 static void on_count(struct node_request *request, struct bytes reply)
 {
     struct key_count *count = LIST_ITEM(request, struct key_count, request);
+    struct census *census = request->owner;
+    struct front *front = census->session->front;
+    struct recent_count *recent = &front->recent_counts[count - census->counts];
+    const uint64_t now_ms = front_now_ms(front);
     struct reader r = reader_of(reply);
     struct reply_item items[3] = {0};
     const bool has_item = reply_read(&r, &items[0]);
     /* On a Redis Cluster port, a node without slots asks no shard and gets a plain 0. */
     const bool has_no_slots =
         request->slots != NULL && items[0].kind == REPLY_INTEGER && items[0].integer == 0;
-    count->is_known =
-        has_item && (has_no_slots || (items[0].kind == REPLY_ARRAY && reply_read(&r, &items[1]) &&
-                                      reply_read(&r, &items[2])));
-    count->keys = items[1].integer;
+    const bool may_be_swapped =
+        swap_gate_is_closed(front, count->keyspace) && now_ms >= front->swapping.doubt_at_ms;
+    count->is_known = has_item && !may_be_swapped &&
+                      (has_no_slots || (items[0].kind == REPLY_ARRAY && reply_read(&r, &items[1]) &&
+                                        reply_read(&r, &items[2])));
+    count->keys = count->is_known ? items[1].integer : -1;
     count->expiring = items[2].integer;
+    const bool is_whole = request->slots == NULL && !may_be_swapped;
+    if (is_whole && count->is_known) {
+        *recent = (struct recent_count){now_ms + COUNT_KEEP_MS, count->keys, count->expiring,
+                                        count->keyspace};
+    } else if (is_whole && recent->keyspace == count->keyspace && recent->keys > 0 &&
+               now_ms < recent->until_ms) {
+        count->keys = recent->keys;
+        count->expiring = recent->expiring;
+    }
     count->is_open = false;
-    close_one(request->owner);
+    close_one(census);
 }
 
 static void run(struct resp_task *base)

@@ -71,11 +71,13 @@ void swap_gate_follow_map(struct front *front)
     if (map == NULL || map->version == swapping->map_version) {
         return;
     }
+    const bool is_first = swapping->map_version == 0; /* Its hold may be of any age. */
     swapping->map_version = map->version;
     struct swapping next = {.own = swapping->own,
                             .map_version = map->version,
                             .release_at_ms = front_now_ms(front) + SWAP_RELEASE_MS,
-                            .refuse_at_ms = front_now_ms(front) + SWAP_REFUSE_MS};
+                            .refuse_at_ms = front_now_ms(front) + SWAP_REFUSE_MS,
+                            .doubt_at_ms = is_first ? 0 : front_now_ms(front) + SWAP_DOUBT_MS};
     for (size_t i = 0; i < map->keyspace_count; i++) {
         if (map->keyspaces[i].held != 0) {
             next.ids[next.held != 0] = map->keyspaces[i].id;

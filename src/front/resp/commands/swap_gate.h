@@ -11,6 +11,9 @@
 #include "front/commands.h"
 
 #define SWAP_TAG 'W'
+/* A node may still show the old numbers for this time, which is shorter than the coordinator waits
+ * for it to learn of the swap. */
+#define SWAP_DOUBT_MS 2000
 /* A node releases a hold after this time, which is longer than the coordinator waits for the
  * nodes. If the map has no majority for that, the held requests are refused after the second. */
 #define SWAP_RELEASE_MS 5000

@@ -235,6 +235,55 @@ TEST(a_swap_of_database_0_that_cannot_read_a_shard_says_so)
     bench_free(bench);
 }
 
+static uint64_t late_ms(void *context)
+{
+    (void)context;
+    return NOW_MS + 3000;
+}
+
+/* Database n has n + 1 keys. */
+static bool info_has(struct bench *bench, const char *command, const char *text)
+{
+    const size_t first = bench->node.submitted;
+    bench_send(bench, command);
+    struct buf reply = {0};
+    for (size_t i = 0; i < 3; i++) {
+        buf_clear(&reply);
+        reply_array(&reply, 2);
+        reply_integer(&reply, (int64_t)i + 1);
+        reply_integer(&reply, 0);
+        fake_answer(&bench->node, first + i, &reply);
+    }
+    buf_deinit(&reply);
+    struct buf *output = session_output(bench->session);
+    buf_append_uint(output, 0, 1);
+    const bool has = strstr((const char *)buf_bytes(output).data, text) != NULL;
+    buf_clear(output);
+    return has;
+}
+
+TEST(info_gives_no_counts_for_databases_whose_swap_may_have_been_answered)
+{
+    for (int has_restarted = 0; has_restarted < 2; has_restarted++) {
+        struct bench *bench = open_bench();
+        bench->front.listeners[0].mode = LISTENER_STANDALONE;
+        if (!has_restarted) {
+            turn(bench, 0);
+        }
+        hold_from_elsewhere(bench);
+        turn(bench, 0);
+        if (!has_restarted) {
+            EXPECT(info_has(bench, "INFO keyspace modules\r\n", "db0:keys=1,"));
+            bench->env.monotonic_ms = late_ms;
+        }
+        EXPECT(info_has(bench, "INFO keyspace modules\r\n",
+                        "db0:keys=-1,expires=0,avg_ttl=0\r\ndb1:keys=-1,expires=0,avg_ttl=0\r\n"
+                        "db2:keys=3,"));
+        EXPECT(info_has(bench, "INFO keyspace\r\n", "-TRYAGAIN "));
+        bench_free(bench);
+    }
+}
+
 TEST(a_node_that_starts_with_a_hold_serves_nothing_until_its_release_is_committed)
 {
     struct bench *bench = open_bench();
