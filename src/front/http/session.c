@@ -11,6 +11,7 @@
 #include "front/http/origin.h"
 #include "front/http/overflow.h"
 #include "front/request_level.h"
+#include "front/resp/commands/pause.h"
 #include "front/resp/commands/swap_gate.h"
 #include "front/session/failed_writes.h"
 #include "front/stats/metrics.h"
@@ -206,27 +207,29 @@ static void hold_request(struct http_session *http, size_t size)
     buf_append(input, bytes_of(all.data + size, all.size - size));
 }
 
-/* Holds or refuses the request. Returns true. */
-static bool stop_at_gate(struct http_session *http)
+/* Holds or refuses the request. */
+static void stop_at_gate(struct http_session *http)
 {
     http->awaits_swap = !swap_gate_refuses(http->session->front);
     if (!http->awaits_swap) {
         http_turn_away(http, 503, "unavailable", SWAP_REFUSAL, bytes_of(NULL, 0));
     }
-    return true;
 }
 
 bool http_awaits_swap(struct http_session *http, const struct cluster_keyspace *keyspace)
 {
     swap_gate_follow_map(http->session->front);
-    return keyspace != NULL && keyspace->held != 0 && stop_at_gate(http);
+    const bool is_held = keyspace != NULL && keyspace->held != 0;
+    if (is_held) {
+        stop_at_gate(http);
+    }
+    return is_held;
 }
 
 bool http_awaits_pause(struct http_session *http)
 {
-    const struct client_pause *pause = &http->session->front->pause;
     http->is_write = !http->is_head && http->request.method != HTTP_METHOD_GET;
-    http->awaits_pause = pause->until_ms != 0 && (pause->holds_all || http->is_write);
+    http->awaits_pause = pause_applies(http->session->front, http->is_write);
     return http->awaits_pause;
 }
 
@@ -258,12 +261,11 @@ static void serve(struct http_session *http)
     if (!http_origin_admits(http)) {
         return;
     }
-    /* The requests of other dialects name no keyspace, so they wait for any SWAPDB. */
     const bool is_native = http->dialect == &http_native;
-    const bool is_stopped =
-        !is_native && http->session->front->swapping.held != 0 && stop_at_gate(http);
-    if (is_native || (!is_stopped && !http_awaits_turn(http) && http_access_admits_dialect(http) &&
-                      !http_awaits_pause(http))) {
+    if (!is_native && http->session->front->swapping.held != 0) {
+        stop_at_gate(http); /* These requests name no keyspace, so they wait for any SWAPDB. */
+    } else if (is_native || (!http_awaits_turn(http) && http_access_admits_dialect(http) &&
+                             !http_awaits_pause(http))) {
         http->dialect->serve(http);
     }
 }

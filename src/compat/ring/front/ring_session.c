@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "compat/ring/front/ring.h"
+#include "front/resp/commands/pause.h"
 #include "front/stats/metrics.h"
 
 /* How long a call waits for the cluster to form: enough for the bootstrap wait, a ballot and an
@@ -228,7 +229,6 @@ void ring_held_turn(struct front *front, uint64_t now_ms)
 void ring_session_process(struct ring_session *ring)
 {
     struct buf *input = &ring->session->input;
-    const struct client_pause *pause = &ring->session->front->pause;
     while (!ring_session_is_full(ring) && buf_size(input) > 0) {
         size_t size = 0;
         const int result = thrift_read_call(buf_bytes(input), &ring->call, &size);
@@ -236,8 +236,8 @@ void ring_session_process(struct ring_session *ring)
             break;
         }
         ring->is_closing = result != Q_OK || !usage_bind(ring->session);
-        ring->awaits_pause = !ring->is_closing && pause->until_ms != 0 &&
-                             (pause->holds_all || ring_call_writes(ring));
+        ring->awaits_pause =
+            !ring->is_closing && pause_applies(ring->session->front, ring_call_writes(ring));
         if (ring->is_closing || ring->awaits_pause || !usage_admits(&ring->session->meter)) {
             break;
         }

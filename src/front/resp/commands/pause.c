@@ -85,6 +85,11 @@ void pause_end(struct front *front)
     }
 }
 
+bool pause_applies(const struct front *front, bool is_write)
+{
+    return front->pause.until_ms != 0 && (front->pause.holds_all || is_write);
+}
+
 bool pause_takes_for_write(const struct command *command)
 {
     return command->id != CMD_EXEC &&
@@ -108,8 +113,9 @@ bool pause_holds(const struct call *call)
     if (is_exempt(call)) {
         return false;
     }
-    const bool holds = front->pause.holds_all || pause_takes_for_write(call->command) ||
-                       (call->command->id == CMD_EXEC && resp->has_queued_write);
+    const bool holds =
+        pause_applies(front, pause_takes_for_write(call->command) ||
+                                 (call->command->id == CMD_EXEC && resp->has_queued_write));
     if (holds && !resp->is_paused) {
         resp->is_paused = true;
         front->blocked_clients++;

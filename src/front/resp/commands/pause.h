@@ -30,6 +30,8 @@ void pause_end(struct front *front);
 void pause_turn(struct front *front, uint64_t now_ms);
 uint64_t pause_deadline(const struct front *front);
 
+/* Returns whether a pause is in force that holds such a request, of any protocol. */
+bool pause_applies(const struct front *front, bool is_write);
 /* Call during a pause. Returns true if the command must wait; its session is woken when the pause
  * ends. */
 bool pause_holds(const struct call *call);
