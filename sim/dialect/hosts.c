@@ -274,10 +274,10 @@ void hosts_start(struct testbed *bed, node_id place)
     host->front = (struct front){.env = &bed->testnet.places[place].env,
                                  .started_at_ms = testbed_now(bed),
                                  .value_size_max = VALUE_SIZE_MAX,
-                                 .next_session_id = 1,
                                  .data_directory = "/sim",
                                  .place = host->is_founder ? place - 1 : 0,
                                  .partition_size = (uint8_t)bed->layout};
+    front_init(&host->front);
     char error[ERROR_SIZE] = "";
     int err = start_node(bed, place, error);
     if (err == Q_EGONE && start_over(bed, place)) {

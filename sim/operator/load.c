@@ -372,8 +372,8 @@ void load_attach(struct load *load, node_id place)
                                          .env = &load->testnet->places[place].env,
                                          .started_at_ms = load->testnet->now_ms,
                                          .value_size_max = VALUE_SIZE_DEFAULT,
-                                         .next_session_id = 1,
                                          .data_directory = "/sim"};
+    front_init(&load->fronts[place]);
 }
 
 void load_detach(struct load *load, node_id place)

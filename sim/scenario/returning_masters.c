@@ -135,11 +135,11 @@ static void power_on(struct scenario *scenario, node_id id, bool has_port)
     scenario->fronts[id] = (struct front){
         .node = node,
         .env = &testnet->places[id].env,
-        .next_session_id = 1,
         .listeners = {{.name = LISTENER_DEFAULT},
                       {.name = "apps",
                        .mode = scenario->has_ports ? LISTENER_REDIS_CLUSTER : LISTENER_STANDALONE}},
         .listener_count = has_port ? 2 : 1};
+    front_init(&scenario->fronts[id]);
     node_advertise(node->control, addresses, scenario->fronts[id].listener_count);
     testnet_watch_links(testnet, id);
     scenario->away &= has_port ? ~(1U << id) : ~0U;

@@ -173,9 +173,9 @@ static void run_scenario(struct scenario *scenario)
     scenario->front = (struct front){.node = place->node,
                                      .env = &place->env,
                                      .value_size_max = VALUE_SIZE_DEFAULT,
-                                     .next_session_id = 1,
                                      .run_id = "0000000000000000000000000000000000000001",
                                      .data_directory = "/sim"};
+    front_init(&scenario->front);
     scenario->session =
         session_new(&scenario->front, SESSION_RESP, "10.1.0.5:1", ignore_wake, NULL);
     run_command(scenario, "SET " KEY " 1");

@@ -279,7 +279,6 @@ static void fill_front(struct server *server)
     front->share.writes_max =
         min_u64(FAIR_WRITES_MAX, server->config.memory.requests / FAIR_WRITES_PART);
     front->idle_timeout_ms = server->config.idle_timeout_ms;
-    front->next_session_id = 1;
     front->slow_log.least_us = server->config.slow_log_us;
     server->metrics.now_us = clock_monotonic_us;
     server->metrics.print_process = server_print_process;
@@ -520,6 +519,7 @@ int server_new(const struct server_place *place,
 {
     struct server *server = heap_alloc(sizeof *server);
     server->place = *place;
+    front_init(&server->front);
     cell_config_make(place->process, place->cell, &server->config);
     server->config.node.first_cell = place->cell > 0 ? place->nonces[0] : 0;
     budget_init(&server->client_memory, server->config.client_memory_max);

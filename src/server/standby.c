@@ -82,6 +82,7 @@ static struct standby *open_ports(const struct config *config, const char *messa
     standby->dialect =
         (struct http_dialect){.name = "standby", .serve = serve, .has_login = has_login};
     standby->env.monotonic_ms = server_monotonic_ms;
+    front_init(&standby->front);
     standby->front.env = &standby->env;
     standby->front.http_hosts = config->http_hosts;
     standby->front.is_encrypted = clients_is_encrypted;

@@ -700,6 +700,7 @@ static void converse(struct fake_node *node,
     node->now_ms = START_MS;
     struct front front = {
         .node = fake_parts_init(&node->parts), .env = &env, .value_size_max = 1000, .run_id = "0"};
+    front_init(&front);
     struct session *session = session_new(&front, kind, "peer", no_wake, NULL);
     size_t given = 0;
     front_turn(&front);
@@ -729,6 +730,7 @@ static void ask_during_hold(struct fake_node *node, struct bytes question)
 {
     static const struct env env = {.monotonic_ms = fixed_ms, .wall_ms = fixed_ms};
     struct front front = {.node = fake_parts_init(&node->parts), .env = &env};
+    front_init(&front);
     struct buf answer = {0};
     node->map->keyspaces[0].held = node->map->version;
     swap_gate_receive(&front, question, &answer);

@@ -412,6 +412,7 @@ void manager_start(struct testbed *bed)
     struct manager *manager = heap_alloc(sizeof *manager);
     bed->manager = manager;
     bed->manager_http = &manager->dialect.http;
+    front_init(&bed->hosts[TESTBED_MANAGER].front);
     bed->hosts[TESTBED_MANAGER].front.env = &manager->clock;
     manager->clock = (struct env){.context = bed, .monotonic_ms = monotonic_ms};
     manager->dialect = (struct replicas_dialect){

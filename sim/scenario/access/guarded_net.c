@@ -442,8 +442,8 @@ void guarded_power_on(struct guarded_host *host)
     host->front = (struct front){.node = place_of(host)->node,
                                  .env = &place_of(host)->env,
                                  .value_size_max = VALUE_SIZE_DEFAULT,
-                                 .next_session_id = 1,
                                  .data_directory = "/sim"};
+    front_init(&host->front);
     const struct password_hasher hasher = {host, new_salt, start_hash, withdraw_hash,
                                            hash_password};
     (void)directory_new(&host->front, &hasher, false, /* The front end keeps it. */

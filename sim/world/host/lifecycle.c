@@ -150,8 +150,8 @@ static void set_front(struct host *host)
                                  .started_at_ms = host->env.monotonic_ms(host),
                                  .value_size_max = VALUE_SIZE_DEFAULT,
                                  .bitmap_size_max = BITMAP_SIZE_MAX,
-                                 .next_session_id = 1,
                                  .data_directory = "/sim"};
+    front_init(&host->front);
     (void)snprintf(host->front.run_id, sizeof host->front.run_id, "%040llx",
                    (unsigned long long)host->incarnation);
 }

@@ -69,10 +69,8 @@ static bool is_error(struct bytes reply)
 
 bool front_call_waiting(struct front *front)
 {
-    if (front->sessions.next != NULL) {
-        fair_share_call(&front->share, session_wake_waiter);
-    }
-    return front->sessions.next != NULL && !list_is_empty(&front->share.memory_ones);
+    fair_share_call(&front->share, session_wake_waiter);
+    return !list_is_empty(&front->share.memory_ones);
 }
 
 /* Returns whether to refuse an unexpectedly large reply, because there is no memory to keep it

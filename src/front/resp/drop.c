@@ -28,9 +28,6 @@ void resp_drop(struct resp_session *resp, enum drop_reason reason, const char *c
     }
     struct front *front = resp->session->front;
     struct drops *drops = &front->drops;
-    if (drops->closing.next == NULL) {
-        list_init(&drops->closing);
-    }
     list_append(&drops->closing, &resp->drop.link);
     drops->has_new = true;
     drops->counts[reason]++;
@@ -74,7 +71,7 @@ void drops_turn(struct front *front, uint64_t now_ms)
 {
     struct drops *drops = &front->drops;
     drops->has_new = false;
-    for (struct list *at = drops->closing.next; at != NULL && at != &drops->closing;) {
+    for (struct list *at = drops->closing.next; at != &drops->closing;) {
         struct resp_session *resp = LIST_ITEM(at, struct resp_session, drop.link);
         subscriptions_end(resp);
         resp_blocking_stop_waiting(resp);
@@ -90,7 +87,7 @@ void drops_turn(struct front *front, uint64_t now_ms)
 uint64_t drops_deadline(const struct front *front)
 {
     const struct drops *drops = &front->drops;
-    if (drops->closing.next == NULL || list_is_empty(&drops->closing)) {
+    if (list_is_empty(&drops->closing)) {
         return UINT64_MAX;
     }
     return drops->has_new ? 0 : LIST_ITEM(drops->closing.next, struct drop, link)->close_by_ms;

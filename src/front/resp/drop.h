@@ -37,7 +37,7 @@ struct drop {
     enum drop_reason reason;
 };
 
-/* The node's drop state. Initially zeroed. */
+/* The node's drop state. */
 struct drops {
     struct list closing; /* Dropped connections that wait for replies, oldest first. */
     bool has_new;        /* A newly dropped connection may still have a blocked command. */

@@ -28,9 +28,6 @@ void monitor_end(struct resp_session *resp)
 void answer_monitor(struct call *call)
 {
     struct list *monitors = &call->resp->session->front->monitors;
-    if (monitors->next == NULL) {
-        list_init(monitors);
-    }
     if (!monitor_is_on(call->resp)) {
         list_append(monitors, &call->resp->monitor_link);
     }
@@ -128,7 +125,7 @@ void monitors_show(const struct call *call)
 
 bool monitors_are_there(const struct front *front)
 {
-    return front->monitors.next != NULL && front->monitors.next != &front->monitors;
+    return !list_is_empty(&front->monitors);
 }
 
 void monitors_show_trace(const struct slot *slot, struct bytes trace)

@@ -45,16 +45,23 @@ const char *listener_mode_text(enum listener_mode mode)
     return "";
 }
 
+void front_init(struct front *front)
+{
+    list_init(&front->sessions);
+    list_init(&front->reserved);
+    list_init(&front->held_ring_calls);
+    list_init(&front->feed_hubs);
+    list_init(&front->function_changes);
+    list_init(&front->config_changes);
+    list_init(&front->monitors);
+    list_init(&front->drops.closing);
+    list_init(&front->pause.commands);
+    fair_share_init(&front->share);
+    front->next_session_id = 1;
+}
+
 static void join_front(struct session *session, struct front *front)
 {
-    if (front->sessions.next == NULL) {
-        list_init(&front->sessions);
-        list_init(&front->reserved);
-        fair_share_init(&front->share);
-    }
-    if (front->next_session_id == 0) {
-        front->next_session_id = 1;
-    }
     if (front->listener_count == 0) {
         front->listener_count = 1;
         (void)snprintf(front->listeners[0].name, sizeof front->listeners[0].name, "%s",
@@ -403,7 +410,7 @@ bool session_take_token(const struct session *session, struct bytes text, struct
 struct session *session_next(const struct front *front, const struct session *session)
 {
     struct list *link = session != NULL ? session->link.next : front->sessions.next;
-    return link != NULL && link != &front->sessions ? LIST_ITEM(link, struct session, link) : NULL;
+    return link != &front->sessions ? LIST_ITEM(link, struct session, link) : NULL;
 }
 
 void session_wake(struct session *session)

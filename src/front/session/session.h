@@ -90,12 +90,12 @@ struct front_listener {
     uint64_t moved_answers;
 };
 
-/* CLIENT PAUSE (front/resp/commands/pause.h). Zero-initialise. */
+/* CLIENT PAUSE (front/resp/commands/pause.h). */
 struct client_pause {
     uint64_t until_ms;      /* 0 = there is no pause. */
     uint64_t remind_at_ms;  /* When this node repeats the pause to the others. */
     size_t connected_count; /* The peers that were connected when it last did. */
-    struct list commands;   /* This node's unanswered CLIENT PAUSEs; zeroed until first used. */
+    struct list commands;   /* This node's unanswered CLIENT PAUSEs. */
     bool holds_all;         /* False: only writes are held. */
     bool is_told;           /* A CLIENT PAUSE or UNPAUSE has reached this process. */
 };
@@ -122,8 +122,8 @@ struct recent_count {
     keyspace_id keyspace;
 };
 
-/* The front end: the state that all sessions of a server share. The caller owns it and fills it in
- * before creating the first session. */
+/* The front end: the state that all sessions of a server share. The caller owns it, and calls
+ * front_init and fills it in before any other use. */
 struct front {
     struct node *node; /* NULL if there are only HTTP sessions whose dialect needs no node. */
     const struct env *env;
@@ -154,7 +154,7 @@ struct front {
     size_t overflow_requests;
     uint64_t overflow_refused;
     /* Connections beyond clients_max (front/acl/usage.h): those open, and the total refused. */
-    struct list reserved; /* Oldest first; zeroed until the first session. */
+    struct list reserved; /* Oldest first. */
     size_t reserved_count;
     uint64_t reserved_refused;
     uint64_t usage_due_ms;   /* When a session that waits for maxrate may go on; 0 = none waits. */
@@ -174,7 +174,7 @@ struct front {
      * servers. */
     unsigned place;
     int64_t last_ring_time;      /* The last timestamp that the `ring` dialect gave a value. */
-    struct list held_ring_calls; /* Oldest first; zeroed until first used. */
+    struct list held_ring_calls; /* Oldest first. */
     /* For the `partitioned` dialect: the number of replicas in a partition, whether this node was
      * started in order to be added later, and the view change that this node is making (owned). */
     uint8_t partition_size;
@@ -182,17 +182,17 @@ struct front {
     struct view_change *view_change;
     /* Borrowed; NULL = no dialect uses it. */
     struct force_single_node *force_single_node;
-    struct list sessions;          /* All sessions; zeroed until the first one. */
+    struct list sessions;          /* All sessions. */
     struct slow_log slow_log;      /* `least_us` in it is a setting. */
-    struct list feed_hubs;         /* See front/watch/feed_hub.c; zeroed until first used. */
+    struct list feed_hubs;         /* See front/watch/feed_hub.c. */
     struct front_scripts *scripts; /* Owned while there are sessions; NULL = none yet. */
-    struct list function_changes;  /* Waiting to be acknowledged; zeroed until first used. */
+    struct list function_changes;  /* Waiting to be acknowledged. */
     struct list config_changes;    /* Likewise. */
     struct directory *directory;   /* The users. Borrowed; NULL = users are not supported. */
     struct settings settings;
     struct front_console console;
     struct channels *channels; /* Owned (front/pubsub/channels.h); NULL = nobody is subscribed. */
-    struct list monitors;      /* Sessions in MONITOR; zeroed until first used. */
+    struct list monitors;      /* Sessions in MONITOR. */
     struct hash_table clients; /* RESP sessions by id (front/resp/commands/client.h). */
     struct failover failover;
     struct drops drops;
@@ -205,6 +205,9 @@ struct front {
     uint64_t message_sequence;     /* The last number used in a struct message_sender. */
     uint64_t unconfirmed_messages; /* Publications that some node had not acknowledged in time. */
 };
+
+/* Sets up the lists of a front that is zeroed but for its settings. It must not move afterwards. */
+void front_init(struct front *front);
 
 /* The monotonic clock. */
 static inline uint64_t front_now_ms(const struct front *front)

@@ -49,9 +49,6 @@ static struct poll *poll_at(struct list *link)
 
 static struct feed_hub *find_hub(struct front *front, keyspace_id keyspace)
 {
-    if (front->feed_hubs.next == NULL) {
-        list_init(&front->feed_hubs);
-    }
     for (struct list *at = front->feed_hubs.next; at != &front->feed_hubs; at = at->next) {
         struct feed_hub *hub = LIST_ITEM(at, struct feed_hub, link);
         if (hub->keyspace == keyspace) {
@@ -340,7 +337,7 @@ static void on_answer(struct node_request *request, struct bytes reply)
 static const struct poll *poll_for(const struct feed *feed, const struct feed_place *place)
 {
     const struct list *hubs = &feed->front->feed_hubs;
-    for (struct list *at = hubs->next; at != NULL && at != hubs; at = at->next) {
+    for (struct list *at = hubs->next; at != hubs; at = at->next) {
         struct feed_hub *hub = LIST_ITEM(at, struct feed_hub, link);
         if (hub->keyspace == feed->keyspace) {
             return find_poll(hub, place);

@@ -223,6 +223,7 @@ struct lab *lab_new(struct dev_layout *layout,
     lab->dialect =
         (struct lab_dialect){{.name = "lab", .serve = serve, .has_login = has_token}, lab};
     lab->env.monotonic_ms = server_monotonic_ms;
+    front_init(&lab->front);
     lab->front.env = &lab->env;
     lab->loop = loop_new(NULL);
     lab->layout = layout;

@@ -227,6 +227,7 @@ static inline struct bench *bench_new(enum session_kind kind)
     bench->env.monotonic_ms = fake_monotonic_ms;
     bench->env.wall_ms = fake_wall_ms;
     bench->front.node = fake_parts_init(&bench->node.parts);
+    front_init(&bench->front);
     bench->front.env = &bench->env;
     bench->front.listeners[0] = (struct front_listener){.name = LISTENER_DEFAULT, .port = 7480};
     bench->front.listener_count = 1;

@@ -258,6 +258,7 @@ static int listen_to_clients(struct replicas_server *server,
                              size_t error_size)
 {
     server->env.monotonic_ms = server_monotonic_ms;
+    front_init(&server->front);
     server->front.env = &server->env;
     server->front.http_hosts = config->http_hosts;
     server->dialect = (struct replicas_dialect){.token = config->token,

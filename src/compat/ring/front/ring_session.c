@@ -194,9 +194,6 @@ static void serve_or_hold(struct ring_session *ring)
         ring_serve(ring);
         return;
     }
-    if (front->held_ring_calls.next == NULL) {
-        list_init(&front->held_ring_calls);
-    }
     ring->is_waiting = true;
     ring->held_until_ms = front->env->monotonic_ms(front->env->context) + HOLD_MS;
     list_append(&front->held_ring_calls, &ring->held_link);
@@ -205,7 +202,7 @@ static void serve_or_hold(struct ring_session *ring)
 uint64_t ring_held_deadline(const struct front *front)
 {
     const struct list *held = &front->held_ring_calls;
-    if (held->next == NULL || list_is_empty(held)) {
+    if (list_is_empty(held)) {
         return UINT64_MAX;
     }
     return ring_keyspace(front->node->ctx) != NULL

@@ -108,7 +108,7 @@ static void end_waits(struct resp_session *resp)
 void isolation_end_waits(struct front *front, bool is_new)
 {
     const struct list *end = &front->sessions;
-    for (struct list *at = end->next; at != NULL && at != end; at = at->next) {
+    for (struct list *at = end->next; at != end; at = at->next) {
         struct resp_session *resp = LIST_ITEM(at, struct session, link)->resp;
         if (resp == NULL || !is_standalone(resp)) {
             continue;

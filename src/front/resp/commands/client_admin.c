@@ -262,8 +262,7 @@ static void apply_order(struct front *front,
         visit(order, client_find(front, (uint64_t)id), room, outcome);
     }
     const struct list *end = &front->sessions;
-    for (struct list *at = end->next; order->id_count == 0 && at != NULL && at != end;
-         at = at->next) {
+    for (struct list *at = end->next; order->id_count == 0 && at != end; at = at->next) {
         visit(order, LIST_ITEM(at, struct session, link)->resp, room, outcome);
     }
 }

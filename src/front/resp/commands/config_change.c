@@ -22,9 +22,6 @@ bool config_sets_notifications(const struct call *call)
 static void run(struct resp_task *base)
 {
     struct list *waiting = &base->slot->resp->session->front->config_changes;
-    if (waiting->next == NULL) {
-        list_init(waiting);
-    }
     list_append(waiting, &LIST_ITEM(base, struct config_change, base)->link);
 }
 
@@ -51,7 +48,7 @@ struct resp_task *start_config_change(struct call *call)
 void config_changes_turn(struct front *front)
 {
     struct list *waiting = &front->config_changes;
-    while (waiting->next != NULL && !list_is_empty(waiting) && notifiers_have_started(front)) {
+    while (!list_is_empty(waiting) && notifiers_have_started(front)) {
         struct config_change *change = LIST_ITEM(waiting->next, struct config_change, link);
         resp_task_ended(&change->base, bytes_of_text("+OK\r\n"));
         abandon(&change->base);

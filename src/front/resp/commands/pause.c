@@ -326,9 +326,6 @@ struct resp_task *start_pause(struct call *call, uint64_t duration_ms, bool hold
                                       .gives_up_at_ms = front_now_ms(front) +
                                                         node_request_timeout_ms(front->node->ctx),
                                       .holds_all = holds_all};
-    if (front->pause.commands.next == NULL) {
-        list_init(&front->pause.commands);
-    }
     list_append(&front->pause.commands, &command->link);
     return &command->base;
 }
@@ -336,7 +333,7 @@ struct resp_task *start_pause(struct call *call, uint64_t duration_ms, bool hold
 void pause_turn(struct front *front, uint64_t now_ms)
 {
     const struct list *end = &front->pause.commands;
-    for (struct list *at = end->next; at != NULL && at != end;) {
+    for (struct list *at = end->next; at != end;) {
         struct pause_command *command = LIST_ITEM(at, struct pause_command, link);
         at = at->next;
         if (now_ms >= step_at_ms(command)) {
@@ -356,7 +353,7 @@ uint64_t pause_deadline(const struct front *front)
     uint64_t at_ms = front->pause.until_ms != 0 ? front->pause.until_ms : UINT64_MAX;
     at_ms = sends_reminders(front) ? min_u64(at_ms, front->pause.remind_at_ms) : at_ms;
     const struct list *end = &front->pause.commands;
-    for (struct list *at = end->next; at != NULL && at != end; at = at->next) {
+    for (struct list *at = end->next; at != end; at = at->next) {
         at_ms = min_u64(at_ms, step_at_ms(LIST_ITEM(at, struct pause_command, link)));
     }
     return at_ms;

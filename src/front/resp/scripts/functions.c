@@ -207,9 +207,6 @@ static void succeed(struct function_task *task, struct bytes rest)
 static void wait_for_leases(struct function_task *task)
 {
     struct front *front = task->front;
-    if (front->function_changes.next == NULL) {
-        list_init(&front->function_changes);
-    }
     revocation_begin(&task->revocation, front);
     list_append(&front->function_changes, &task->link);
 }
@@ -303,9 +300,7 @@ static void abandon(struct resp_task *base)
 static struct function_task *first_waiting(const struct front *front)
 {
     const struct list *waiting = &front->function_changes;
-    return waiting->next != NULL && waiting->next != waiting
-               ? LIST_ITEM(waiting->next, struct function_task, link)
-               : NULL;
+    return list_is_empty(waiting) ? NULL : LIST_ITEM(waiting->next, struct function_task, link);
 }
 
 void resp_functions_turn(struct front *front, uint64_t now_ms)

@@ -59,10 +59,9 @@ static node_id open_client(const char *tracking)
     REQUIRE(node_says(&world, leader, "SET k old", "OK"));
     world_run_for(&world, 200);
     struct world_place *place = &world.places[node_beside(&world, leader, true)];
-    front = (struct front){.node = place->node,
-                           .env = &place->env,
-                           .value_size_max = VALUE_SIZE_DEFAULT,
-                           .next_session_id = 1};
+    front = (struct front){
+        .node = place->node, .env = &place->env, .value_size_max = VALUE_SIZE_DEFAULT};
+    front_init(&front);
     client = session_new(&front, SESSION_RESP, "127.0.0.1:1", note_wake, NULL);
     send_text("HELLO 3\r\n");
     send_text(tracking);

@@ -62,6 +62,7 @@ static struct bench *bench_new(const char *password, uint32_t iterations)
                                         .commands = "+@all"};
     user_init(&bench->admin, &record);
     bench->env.monotonic_ms = monotonic_ms;
+    front_init(&bench->front);
     bench->front.env = &bench->env;
     bench->responder.private_key = secret_draw();
     bench->directory.front = &bench->front;

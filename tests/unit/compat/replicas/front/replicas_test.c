@@ -56,6 +56,7 @@ static struct bench *bench_new(void)
     struct bench *bench = heap_alloc(sizeof *bench);
     bench->task.abandon = abandon;
     bench->env.monotonic_ms = no_time;
+    front_init(&bench->front);
     bench->front.env = &bench->env;
     bench->dialect = (struct replicas_dialect){
         .token = "t0k", .port = 5000, .context = bench, .carry_out = carry_out};

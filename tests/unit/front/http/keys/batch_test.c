@@ -145,7 +145,8 @@ TEST(a_batch_waits_for_a_pause_is_in_its_connections_pipeline_and_is_no_redis_cl
 {
     struct bench *bench = bench_new(SESSION_HTTP);
     bench->session->pipeline.orders_by_shard = true; /* Reads and writes then take turns. */
-    bench->front.pause = (struct client_pause){.until_ms = UINT64_MAX, .holds_all = true};
+    bench->front.pause.until_ms = UINT64_MAX;
+    bench->front.pause.holds_all = true;
     post(bench, "/v1/default", "", WRITE_THEN_READ);
     EXPECT(bench->node.submitted == 0);
     pause_end(&bench->front);
