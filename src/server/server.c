@@ -277,7 +277,7 @@ static void fill_front(struct server *server)
     front->clients_max = server->config.connections_max;
     front->share.memory = &server->client_memory;
     front->share.writes_max =
-        min_u64(FAIR_WRITES_MAX, server->config.memory.requests / FAIR_WRITES_PART);
+        min_nonzero(FAIR_WRITES_MAX, server->config.memory.requests / FAIR_WRITES_PART);
     front->idle_timeout_ms = server->config.idle_timeout_ms;
     front->slow_log.least_us = server->config.slow_log_us;
     server->metrics.now_us = clock_monotonic_us;
