@@ -103,10 +103,14 @@ def quorate(cluster, *words):
     return out
 
 
-def back_up(contents):
+def back_up(contents, is_finalized=True):
     directory = new_directory() / "backup"
-    with Serve(1, options=["--shards", "2"]) as source:
-        source.start_all()
+    with released.Mixed(1, options=["--shards", "2"]) as source:
+        if is_finalized:
+            source.start_all()
+        else:
+            source.start_all_released()
+            source.upgrade(1)
         quorate(source, "keyspace", "alter", "default", "--value-size-max", VALUE_SIZE_MAX)
         for number in 1, 2:
             quorate(source, "keyspace", "create", KEYSPACES[number], "--engine", "leaderless",
@@ -135,8 +139,9 @@ def read_value(connection, key, kind):
     return int(value) if kind == "counter" else value
 
 
-def restore_and_compare(target, contents, seed):
-    contains(quorate(target, "restore", back_up(contents)), "is restored and verified")
+def restore_and_compare(target, contents, seed, is_finalized=True):
+    backup = back_up(contents, is_finalized)
+    contains(quorate(target, "restore", backup), "is restored and verified")
     for number, keys in contents.items():
         with selected(target, number, node=target.nodes) as connection:
             equal(connection.ok("DBSIZE"), len(keys), f"seed {seed}, {KEYSPACES[number]}")
@@ -189,12 +194,18 @@ def largest():
         restore_and_compare(target, contents, "none")
 
 
-@case("random contents are restored into servers of the previous release", long_only=True)
+@case("servers of the previous release take random contents, unless their cluster was finalized",
+      long_only=True)
 def released_target():
+    finalized = back_up({0: {b"key": ("string", b"value", -1)}})
     for seed in range(5):
         with released.Mixed(3, options=["--shards", "4"]) as target:
             target.start_all_released()
-            restore_and_compare(target, draw_contents(seed), seed)
+            code, _, errors = run([QUORATE, "restore", finalized, "--http",
+                                   f"127.0.0.1:{target.http(1)}"])
+            equal(code, 1, errors)
+            contains(errors, "which this cluster has not reached. Nothing was changed")
+            restore_and_compare(target, draw_contents(seed), seed, is_finalized=False)
 
 
 if __name__ == "__main__":
