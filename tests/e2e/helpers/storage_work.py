@@ -1,9 +1,10 @@
 """A node whose storage work is counted. Its write-back cache is small, so most rows and deletions
-reach RocksDB."""
+reach RocksDB. Its disk never counts as slow, or it would prefetch keys and repeat reads."""
 import contextlib
 import re
 
 from harness import LONG, QUORATE, Error, Resp, Serve, encode, equal, expect, http_get, run
+from helpers.preload_library import preload
 
 SIZE = 10000 if LONG else 1500
 GROWTH_MAX = 13
@@ -65,6 +66,7 @@ def counted_node():
     options = ["--shards", 1, "--table-memory", "1M", "--checksum-every-ms", 0,
                "--request-timeout-ms", 60000, "--preload=false"]
     with Serve(1, options) as serve:
-        serve.start_all()
+        serve.start(1, env={"LD_PRELOAD": preload("fast_disk")})
+        serve.wait_ready()
         with Resp(serve.resp(1), limit_s=LIMIT_S) as client:
             yield Node(serve, client)

@@ -26,9 +26,8 @@ DESCENT_STEPS = 16
 # A scan crosses fewer deleted rows than this in a run, or remembers them. It may meet one such run
 # in the write-back cache and one in RocksDB; their lengths depend on when the last flush happened.
 GAP_ROWS = 256
-# The counters also show the node's background work. And after a stalled read, a node takes its disk
-# for slow: it then prefetches the keys of writes, and repeats reads. So a cliff must show in every
-# attempt. Each has a new node, because a second DEL or XACK of the same rows would do nothing.
+# The counters also show the node's background work, so a cliff must show in every attempt. Each has
+# a new node, because a second DEL or XACK of the same rows would do nothing.
 ATTEMPTS = 4
 IDLE_S = 0.3
 
@@ -70,36 +69,27 @@ class Counter:
         self.node, self.size, self.small = node, size, small
         self.steps, self.cliffs, self.calls = {}, {}, 0
 
-    def count(self, name, run, spare=0, calls=1, per_fetch=0):
+    def count(self, name, run, spare=0, calls=1):
         """A call is one step by itself, even if its batch has read its rows already."""
         self.calls += calls
-        fetches = self.node.metric("table_fetches_total") if per_fetch else 0
         before = self.node.work()
         run()
         work = self.node.work_since(before)
-        if per_fetch:
-            spare += per_fetch * (self.node.metric("table_fetches_total") - fetches)
         steps = self.steps[name] = calls + steps_of(work)
         short_runs = min(work["skipped"], 2 * GAP_ROWS * min(calls, work["seeks"]))
         if self.small and steps > GROWTH_MAX * self.small[name] + spare + short_runs:
             self.cliffs[name] = f"{self.small[name]} steps, then {steps}: {work}"
 
     def is_idle(self):
-        """A leaderless read looks its key up twice while the disk counts as slow, which it does for
-        some seconds after the background work has stalled a read."""
         before = self.node.work()
         time.sleep(IDLE_S)
-        if steps_of(self.node.work_since(before)) > 0:
-            return False
-        self.node.send([("GET", "absent")])
-        return self.node.work_since(before)["gets"] <= 1
+        return steps_of(self.node.work_since(before)) == 0
 
     def once(self, lines):
-        """A command that outlasts its time slice starts again, and so can do its work twice.
-        While the disk counts as slow, it also starts again after each fetch by another thread."""
+        """A command that outlasts its time slice starts again, and so can do its work twice."""
         for line in map(str.strip, lines.split(";")):
             repeated = GROWTH_MAX * self.small[line] if self.small else 0
-            self.count(line, lambda: self.node.send([line.split()]), repeated, per_fetch=repeated)
+            self.count(line, lambda: self.node.send([line.split()]), repeated)
 
     def often(self, state, lines, numbers, spare=0, per_key=None):
         wait_until(self.is_idle, LIMIT_S, "the node has purged expired and trimmed rows")
