@@ -208,11 +208,12 @@ static void draw_shards(struct sim_options *out, uint64_t seed)
     if (out->shard_count > 1 && out->engine_flush_polls > polls_max) {
         out->engine_flush_polls = polls_max;
     }
-    /* DBSIZE queries many shards in waves of four network trips each, and must be able to finish in
-     * time. */
+    /* A read of several shards asks them in waves of four network trips each, and must be able to
+     * finish in time. DBSIZE of many shards takes several, and a transaction that fetches rows
+     * takes three, each of which may wait for an earlier round of heartbeats. */
     const struct network_options *network = &out->network;
     const uint64_t wave_ms = 4 * (network->delay_min_us + network->delay_mean_us) / 1000;
-    if (out->shard_count > 8 && out->request_timeout_ms < 5 * wave_ms) {
+    if (out->shard_count > 1 && out->request_timeout_ms < 5 * wave_ms) {
         out->request_timeout_ms = (uint32_t)(5 * wave_ms);
     }
 }
