@@ -6,12 +6,14 @@
 
 chart_table_test.py starts from broken clusters.
 """
+import json
 import re
 import socket
 import ssl
+import time
 
 import e2e_path  # noqa: F401
-from harness import IO_LIMIT_S, ROOT, Error, contains, equal, expect, main
+from harness import IO_LIMIT_S, ROOT, Error, contains, equal, expect, main, note
 from helpers import released
 from helpers.chart_cluster import (BACK_UP, GUIDE, REFERENCE, ROLLOUT, UNINSTALL, UPGRADE,
                                    cluster_case, poll)
@@ -25,10 +27,15 @@ REPLACE_PODS = "kubectl delete pod -l app.kubernetes.io/name=quorate --wait=fals
 
 
 def wait_archived(cluster, place):
-    """A dropped keyspace is listed, and so shows how far the archive has got."""
-    cluster.shell("admin keyspace create marker --shards 1; admin keyspace drop marker",
-                  f"until kubectl exec deploy/quorate-archive -- quorate backup {place} --list |"
-                  "grep marker; do sleep 2; done")
+    """Waits until the archive has every shard up to the present."""
+    now_ms = time.time() * 1000
+
+    def has_reached():
+        code, output = cluster.attempt("kubectl exec deploy/quorate-archive -- "
+                                       f"quorate backup {place} --list -o json 2>/dev/null")
+        return code == 0 and any(one["to_ms"] >= now_ms for one in json.loads(output)["ranges"])
+    poll(has_reached, "the archive reaches the present", 2)
+    note(f"the archive reached the present in {time.time() - now_ms / 1000:.0f} s")
 
 
 def logs_in(cluster, user, password):
@@ -184,6 +191,7 @@ def operating(cluster):
             cluster.delete(REPLACE_VOLUME)
             cluster.settle(3)
             equal(max(node["number"] for node in cluster.members()), 4)
+        wait_archived(cluster, s3.url("prod"))
         with cluster.writing("outage"):
             cluster.crash(0, 1, 2)
             cluster.delete(REPLACE_PODS)
