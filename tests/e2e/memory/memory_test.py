@@ -41,8 +41,9 @@ def create_leaderless(nodes):
 
 
 def restart(nodes, node, **settings):
+    """Under a small budget, recovering a large log writes some gigabytes."""
     nodes.start(node, **settings)
-    nodes.wait_ready([node])
+    nodes.wait_ready([node], limit_s=240)
 
 
 @case("below the minimum, or with a malformed share, a node refuses to start and says why")
