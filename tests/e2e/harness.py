@@ -665,7 +665,7 @@ class Serve(Ports):
             self.start(node)
         self.wait_ready()
 
-    def wait_ready(self, nodes=None, limit_s=READY_LIMIT_S):
+    def wait_ready(self, nodes=None, limit_s=None):
         for node in nodes or self.all_nodes():
             process = self.processes[node]
 
@@ -673,7 +673,7 @@ class Serve(Ports):
                 expect(process.is_running(),
                        lambda: f"node {node} ended: {process.stderr()[-3000:]}")
                 return self.is_ready(node)
-            wait_until(ready, limit_s, f"node {node} is ready")
+            wait_until(ready, limit_s or READY_LIMIT_S, f"node {node} is ready")
             if not process.mapped_size:
                 process.mapped_size = process.memory().get("RssFile", 0)
 
