@@ -353,10 +353,11 @@ static void draw_expiring(struct sim_options *out, uint64_t seed, bool may_fade)
 }
 
 /* Scenarios and short runs leave many classes of faults near the share of seeds that coverage.h
- * requires. So one seed in eight has every class except disk damage. */
+ * requires. So one seed in eight has every class except disk damage, and from 100 on another
+ * in 32. */
 static void add_missing_faults(struct sim_options *out)
 {
-    if (out->seed % 8 != 6) {
+    if (out->seed % 8 != 6 && (out->seed % 32 != 2 || out->seed < 100)) {
         return;
     }
     const uint64_t interval_us = out->duration_us / 3;
