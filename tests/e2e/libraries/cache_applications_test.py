@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Caches and job queues in different databases of one cluster."""
 # takes: 45 s
+# time limit: 600 s
 import json
 import re
 import time
@@ -54,13 +55,16 @@ def cache_beside_queues():
                          "django")
         counted = []
 
-        def wait_for_reports(count):
-            def has_them():
-                info = cluster.until_done("INFO", "keyspaces").decode()
-                counted.append(int(re.search(r"name=cache,.*live_bytes=(\d+)", info).group(1)))
-                time.sleep(0.2)  # Each sample costs a TLS handshake.
-                return len(reports_of(django)) >= count or not django.is_running()
-            wait_until(has_them, 200, f"Django has written {count} half quotas")
+        def has_reports(count):
+            info = cluster.until_done("INFO", "keyspaces").decode()
+            counted.append(int(re.search(r"name=cache,.*live_bytes=(\d+)", info).group(1)))
+            time.sleep(0.2)  # Each sample costs a TLS handshake.
+            return len(reports_of(django)) >= count or not django.is_running()
+
+        def wait_for_reports(last):
+            for count in range(len(reports_of(django)) + 1, last + 1):
+                wait_until(lambda: has_reports(count), 100,
+                           f"Django has written {count} half quotas")
 
         wait_for_reports(6)
         cluster.processes[3].kill()
