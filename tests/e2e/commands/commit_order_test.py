@@ -135,6 +135,12 @@ def resharding():
         equal(*numbers(cluster, subscriber, "moved"))
 
 
+def is_writable(nodes, key):
+    """On a connection of its own, because a write in doubt holds back that connection's next."""
+    with Resp(nodes.resp(1), 30) as client:
+        return client.command("SET", key, 1) == "OK"
+
+
 @case("a subscriber whose node has missed messages is disconnected", long_only=True)
 def missed():
     with Serve(2, options=["--shards", "2", "--replication", "1"]) as pair:
@@ -144,7 +150,7 @@ def missed():
             writer.ok("EVAL", script, 0)
             pair.processes[2].send_signal(signal.SIGSTOP)
             try:
-                key = next(key for key in "ab" if writer.command("SET", key, 1) == "OK")
+                key = next(key for key in "ab" if is_writable(pair, key))
                 for _ in range(40):
                     writer.ok("EVAL", script, 1, key)
             finally:
