@@ -80,7 +80,7 @@ TEST(a_hash_hides_a_set_that_was_made_beside_it_and_del_takes_both)
 TEST(what_was_deleted_is_not_brought_back_by_reading_the_log_again)
 {
     loose_open(3, 3, 1);
-    EXPECT(run_integer(1, OP_SADD, LEVEL_ALL, "m") == 1); /* From here on a SET is of cells, too. */
+    EXPECT(run_integer(1, OP_SADD, LEVEL_ALL, "m") == 1); /* Of another key. */
     loose_set(1, LEVEL_ALL, "k", "first");
     loose_cut_off(2, true);
     loose_set(2, LEVEL_ONE, "k", "older");
@@ -94,5 +94,29 @@ TEST(what_was_deleted_is_not_brought_back_by_reading_the_log_again)
     root_start(&world, 3);
     loose_settle();
     EXPECT(loose_holds(3, LEVEL_ONE, "k", NULL));
+    loose_close();
+}
+
+/* The same for a field. A SET of a key without parts is stored unmerged, so only this case replays
+ * a merge. */
+TEST(a_deleted_field_is_not_brought_back_by_reading_the_log_again)
+{
+    loose_open(3, 3, 1);
+    loose_set(1, LEVEL_ALL, "k", "the clocks are set");
+    set_field(1, "kept", "1");
+    set_field(1, "deleted", "first");
+    loose_cut_off(2, true);
+    set_field(2, "deleted", "older");
+    EXPECT(run_integer(3, OP_HDEL, LEVEL_ONE, "deleted") == 1);
+    loose_cut_off(2, false);
+    loose_settle();
+    root_run_for(&world, 3000);
+    loose_set(3, LEVEL_ALL, "k", "the stable time is logged with the clock's next reservation");
+    world_crash(&world, 3, 0);
+    root_run_for(&world, 1000);
+    root_start(&world, 3);
+    loose_settle();
+    EXPECT(run_integer(3, OP_HEXISTS, LEVEL_ONE, "deleted") == 0);
+    EXPECT(run_integer(3, OP_HLEN, LEVEL_ONE, NULL) == 1);
     loose_close();
 }
