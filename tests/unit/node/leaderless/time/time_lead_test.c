@@ -265,7 +265,7 @@ static void leave_lead_in_logs(node_id count)
 }
 
 /* Nodes 1 and 2 choose their time together with node 3, which then restarts and chooses its own
- * with nodes 4 and 5. */
+ * with nodes 4 and 5. The two sides stay apart. */
 static void choose_different_times(void)
 {
     root_start(&world, 1);
@@ -281,6 +281,10 @@ static void choose_different_times(void)
     root_run_for(&world, 3000);
     REQUIRE(loose_node(1)->leaderless->clock.offset_ms >
             loose_node(3)->leaderless->clock.offset_ms + 60000);
+}
+
+static void join_sides(void)
+{
     cut_off_first_two(false);
     root_run_for(&world, 5000);
 }
@@ -292,6 +296,12 @@ TEST(nodes_follow_one_that_has_chosen_the_lead_of_a_majority_at_its_start)
     expect_time(0, &version);
     leave_lead_in_logs(3);
     choose_different_times();
+    const uint64_t chosen_ms = leaderless_clock_peek_expiry_ms(loose_node(1)->leaderless);
+    join_sides();
+    /* The nodes would also agree if the first two went back, but their keys would expire late. */
+    for (node_id id = 1; id <= 5; id++) {
+        EXPECT(leaderless_clock_peek_expiry_ms(loose_node(id)->leaderless) >= chosen_ms);
+    }
     loose_set(1, LEVEL_ONE, "other", "after the start");
     root_run_for(&world, 1000);
     EXPECT(loose_holds(3, LEVEL_LOCAL, "other", "after the start"));
@@ -307,6 +317,7 @@ TEST(a_lead_that_only_a_minority_has_logged_expires_no_key)
     root_run_for(&world, 1000);
     leave_lead_in_logs(2);
     choose_different_times();
+    join_sides();
     EXPECT((int64_t)leaderless_clock_peek_expiry_ms(loose_node(4)->leaderless) < real_ms() + 1000);
     loose_close();
 }
