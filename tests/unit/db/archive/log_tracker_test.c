@@ -394,6 +394,46 @@ TEST(empty_logs_wait_for_a_voter_that_may_have_entries)
     end(&rig);
 }
 
+/* Replaces the tracker by one that resumes from the state, and empties both buffers. */
+static void resume(struct rig *rig, struct buf *map, struct buf *positions)
+{
+    log_tracker_free(rig->tracker);
+    rig->tracker = log_tracker_resume(&(struct log_sink){.context = rig, .on_entries = on_entries},
+                                      buf_bytes(map), buf_bytes(positions));
+    REQUIRE(rig->tracker != NULL);
+    buf_deinit(map);
+    buf_deinit(positions);
+}
+
+/* No log names the voters of such a shard, and the map has forgotten them. */
+TEST(the_founders_of_a_removed_shard_without_entries_outlast_every_resumption)
+{
+    struct rig rig;
+    begin(&rig);
+    rig.map->shards[0].group = rig.map->next_group++;
+    struct buf map = {0};
+    struct buf positions = {0};
+    map_append(&map, rig.map, 0);
+    log_positions_begin(&positions, &(struct log_positions){.cluster_id = rig.map->cluster_id,
+                                                            .map_version = rig.map->version,
+                                                            .next_group = rig.map->next_group,
+                                                            .count = 2});
+    log_positions_add(&positions, &(struct archive_position){.index = 1, .term = 1});
+    log_positions_add(&positions, &(struct archive_position){.group = 1});
+    for (node_id id = 1; id <= NODE_COUNT; id++) {
+        buf_append_uint(&positions, 1, 4);
+        buf_append_uint(&positions, id, 4);
+        rig.nodes[id] = (struct script){.source = LOG_SOURCE_REMOVED};
+    }
+    resume(&rig, &map, &positions);
+    log_tracker_save_map(rig.tracker, &map);
+    log_tracker_save_positions(rig.tracker, &positions);
+    resume(&rig, &map, &positions);
+    run(&rig, 3);
+    EXPECT(is_complete(&rig));
+    end(&rig);
+}
+
 TEST(saved_state_resumes_only_when_it_is_whole)
 {
     struct rig rig;
