@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "base/inline.h"
 #include "base/mark.h"
+#include "base/min_max.h"
 #include "base/os/heap.h"
 #include "node/context/context.h"
 #include "node/context/log_memory.h"
@@ -53,12 +54,16 @@ bool group_state_read(struct bytes in, struct group_state *out_state)
     return is_known && reader_is_done(&r);
 }
 
-wal_lsn replica_save_state(struct replica *replica, struct raft_hard_state hard)
+raft_index replica_durable_commit(const struct replica *replica)
 {
     const struct raft *raft = &replica->raft;
+    return min_u64(max_u64(raft->commit_index, replica->noted_commit), raft->stable_index);
+}
+
+wal_lsn replica_save_state(struct replica *replica, struct raft_hard_state hard)
+{
     /* Only up to what is durable here, or a crash might leave other entries at these indexes. */
-    replica->noted_commit =
-        raft->commit_index < raft->stable_index ? raft->commit_index : raft->stable_index;
+    replica->noted_commit = replica_durable_commit(replica);
     replica->noted_at_ms = replica->ctx->now_ms;
     replica->logged_since_noted = 0;
     const struct group_state state = {

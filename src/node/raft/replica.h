@@ -43,6 +43,9 @@ struct bytes replica_batch_replies(const struct replica *replica);
 bool replica_is_filling(const struct replica *replica);
 /* Updates the node's totals after the size of the replica's log has changed. */
 void replica_note_log(struct replica *replica);
+/* The last entry that is durable here and known to be committed. After a restart it can be above
+ * Raft's commit index, which begins at the applied index. */
+raft_index replica_durable_commit(const struct replica *replica);
 /* Writes term, vote, the log's start and its members as the group's STATE record. */
 wal_lsn replica_save_state(struct replica *replica, struct raft_hard_state hard);
 /* Returns how stale the local state may be, in ms, judged by the leader's commit indexes;

@@ -45,7 +45,8 @@ static struct holding holding_of(const struct control *control, const struct fee
                               .tail = log_tails_find(control->groups, position->group)};
     raft_index known = 0;
     if (holding.replica != NULL) {
-        holding.last = holding.replica->raft.commit_index;
+        holding.last =
+            max_u64(holding.replica->raft.commit_index, replica_durable_commit(holding.replica));
         holding.disk_last = holding.replica->raft.log.start_index;
         known = holding.last;
     } else if (holding.tail != NULL) {

@@ -26,9 +26,10 @@ static void list_group(const struct control *control,
     const struct replica *replica = groups_replica(control->groups, group);
     const struct log_tail *tail = log_tails_find(control->groups, group);
     const raft_index archived = archive_holds_index(control->groups, group);
-    const raft_index committed = replica != NULL ? replica->raft.commit_index
-                                 : tail != NULL  ? tail->state.committed
-                                                 : 0;
+    const raft_index committed =
+        replica != NULL ? max_u64(replica->raft.commit_index, replica_durable_commit(replica))
+        : tail != NULL  ? tail->state.committed
+                        : 0;
     if (archived == WAL_INDEX_NONE) {
         return;
     }

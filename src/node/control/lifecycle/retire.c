@@ -153,8 +153,7 @@ static void keep_tail_of(struct control *control,
         replica_log_entries(replica, raft->stable_index + 1, raft->log.last_index);
     }
     state->members = raft->configuration;
-    state->committed =
-        raft->commit_index < raft->stable_index ? raft->commit_index : raft->stable_index;
+    state->committed = replica_durable_commit(replica);
     retire_keep_tail(control,
                      &(struct log_tail){replica->group, *state, replica->machine.time.offset_ms});
 }

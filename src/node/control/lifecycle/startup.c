@@ -282,7 +282,7 @@ static void fill_replica(struct replica *replica, struct startup_stream *stream)
     raft_recovered(&replica->raft, ctx->now_ms, meta->applied_index);
     wal_release(ctx->wal, replica->group, replica->raft.log.start_index);
     quarantine_recover(replica, stream->state.fenced_at);
-    replica->noted_commit = stream->state.committed;
+    replica->noted_commit = min_u64(stream->state.committed, replica->raft.log.last_index);
     retention_update(replica);
     replica->role = replica->raft.role;
     replica->term = replica->raft.hard.term;

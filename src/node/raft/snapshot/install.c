@@ -130,9 +130,7 @@ void installation_begin(struct replica *replica, raft_index index, raft_term ind
     if (replica_log_is_frozen(replica)) {
         /* The log is kept for the archives now, and not when it is reset: a restart in between
          * would forget the commit index. */
-        const struct raft *raft = &replica->raft;
-        kept_log_add(replica->groups, replica->group,
-                     min_u64(raft->commit_index, raft->stable_index));
+        kept_log_add(replica->groups, replica->group, replica_durable_commit(replica));
     }
 }
 

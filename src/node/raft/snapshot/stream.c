@@ -8,6 +8,7 @@
 #include "node/context/context.h"
 #include "node/links/peers.h"
 #include "node/links/resend.h"
+#include "node/raft/log/archive_holds.h"
 #include "node/raft/private.h"
 
 #define ASK_MS 300
@@ -16,6 +17,9 @@
 /* Up to this many chunks are read to measure the size even if there is an estimate, which is poor
  * for few rows. */
 #define MEASURED_COUNT 4
+
+/* The `commit_ticket` until the record can be written. */
+#define COMMIT_UNLOGGED UINT64_MAX
 
 #define WINDOW_COUNT_MIN 4
 #define WINDOW_COUNT_MAX 512
@@ -155,6 +159,7 @@ static uint64_t chunk_due_ms(const struct snapshot_stream *stream)
     const bool is_open = head->sequence - stream->header.acked < stream->window_count &&
                          flight_size < window_size && flight_size < stream->room;
     if (!snapshot_source_is_ready(&stream->source) ||
+        wal_durable(stream->replica->ctx->wal) < stream->commit_ticket ||
         (stream->phase != STREAM_MEASURING && !is_open)) {
         return UINT64_MAX;
     }
@@ -257,6 +262,19 @@ static void start_sending(struct snapshot_stream *stream)
               (unsigned long long)stream->source.total);
 }
 
+/* The receiver never gets the entries that the snapshot replaces, so an archive may depend on the
+ * sender for them. A replica serves only what it knows to be committed, and no leader tells one
+ * that was removed while it was down. So the sender logs its commit index before the first chunk.
+ */
+static void log_commit(struct snapshot_stream *stream)
+{
+    struct replica *replica = stream->replica;
+    if (stream->commit_ticket == COMMIT_UNLOGGED &&
+        replica->raft.stable_index >= stream->header.index) {
+        stream->commit_ticket = replica_save_state(replica, replica->raft.saved_hard);
+    }
+}
+
 void snapshot_stream_init(struct snapshot_stream *stream,
                           struct replica *replica,
                           node_id to,
@@ -279,6 +297,10 @@ void snapshot_stream_init(struct snapshot_stream *stream,
         .ask_at_ms = UINT64_MAX,
         .progress_at_ms = ctx->now_ms,
     };
+    if (archive_holds_index(replica->groups, replica->group) < stream->header.index) {
+        stream->commit_ticket = COMMIT_UNLOGGED;
+        log_commit(stream);
+    }
     snapshot_source_init(&stream->source, ctx, replica->group, is_overtaking);
     stream->source.total = estimate;
     stream->source.tally = key_tally_begin(&replica->machine);
@@ -303,6 +325,7 @@ int snapshot_stream_tick(struct snapshot_stream *stream)
     if (stream->source.err != Q_OK) {
         return stream->source.err;
     }
+    log_commit(stream);
     while (chunk_due_ms(stream) == now_ms) {
         struct snapshot_data chunk = offer_of(stream);
         snapshot_source_next(&stream->source, &chunk);

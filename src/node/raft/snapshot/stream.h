@@ -29,6 +29,7 @@ struct snapshot_stream {
     uint64_t round_trip_ms; /* The shortest round trip so far. */
     uint64_t link_full_until_ms;
     wal_lsn logged_at_start;
+    wal_lsn commit_ticket;  /* No chunk is sent until the log is durable up to here. */
     uint64_t offered_at_ms; /* Time of the first offer. */
     uint64_t ask_at_ms;     /* When to ask for an acknowledgement if there is no progress. */
     uint64_t progress_at_ms;
