@@ -41,9 +41,8 @@ def create_leaderless(nodes):
 
 
 def restart(nodes, node, **settings):
-    """Under a small budget, recovering a large log writes some gigabytes."""
     nodes.start(node, **settings)
-    nodes.wait_ready([node], limit_s=240)
+    nodes.wait_ready([node])
 
 
 @case("below the minimum, or with a malformed share, a node refuses to start and says why")
@@ -81,7 +80,8 @@ def smaller_budget():
         expect(metric(nodes, 1, "quorate_log_memory_bytes") > 2 * LOG_MAX, "the log is small")
         loads[1].interrupt(nodes.processes[1].kill)
         for is_first in (True, False):
-            restart(nodes, 1, shards="4", memory="80M")
+            nodes.start(1, shards="4", memory="80M")
+            nodes.wait_ready(limit_s=240)  # The recovery writes some gigabytes.
             loaded = re.findall(r"loaded_bytes=(\d+)", nodes.processes[1].stderr())
             expect(loaded or not is_first, "the log was not compacted at the start")
             expect(all(int(size) <= LOG_MAX for size in loaded), f"loaded: {loaded}")
