@@ -202,25 +202,18 @@ def _():
         equal(run_transaction("HSET", "{a}hash", *("field", b"x" * KIB) * 65), [1])
 
 
-def keeps_other_keys(policy):
-    script = "redis.call('SET', KEYS[1], string.rep('x', 3 * 2 ^ 20))"
-    with Cache(policy, MIB, shards=4) as cache, cache.connect() as client:
-        for size in (200 * KIB, 700 * KIB):  # Before and after the shards list their keys.
-            keys = cache.write(size)
-            client.ok("EVAL", script, 1, "large")
-            wait_until(lambda: client.ok("EXISTS", "large") == 0, 30, "it is evicted")
-            left = cache.count(keys)
-            harness.note(f"{policy}: {left} of {len(keys)} keys are left")
-            if left < len(keys) * 0.8:
-                return False
-    return True
-
-
 @case("a value that a script makes larger than the quota is evicted before the other keys")
 def _():
-    """A shard that stalls is passed over, so a busy machine may need another attempt."""
+    script = "redis.call('SET', KEYS[1], string.rep('x', 3 * 2 ^ 20))"
     for policy in ("allkeys-lru", "allkeys-random"):
-        expect(any(keeps_other_keys(policy) for _ in range(3)), f"{policy} evicts the other keys")
+        with Cache(policy, MIB, shards=4) as cache, cache.connect() as client:
+            for size in (200 * KIB, 700 * KIB):  # Before and after the shards list their keys.
+                keys = cache.write(size)
+                client.ok("EVAL", script, 1, "large")
+                wait_until(lambda: client.ok("EXISTS", "large") == 0, 30, "it is evicted")
+                left = cache.count(keys)
+                harness.note(f"{policy}: {left} of {len(keys)} keys are left")
+                expect(left >= len(keys) * 0.8, f"{policy}: {left} of {len(keys)} keys are left")
 
 
 @case("transactions, scripts and writes across shards are slowed like other writes")

@@ -56,11 +56,26 @@ static uint64_t rank_of_peer(const struct peer_usage *peer, uint64_t now_ms)
 
 /* ---- the shards of this node ---- */
 
-static bool may_evict(const struct shard_usage *shard, uint64_t now_ms)
+/* Returns the size that a shard needs to evict. While one shard alone is above the ceiling, writes
+ * wait whatever the others evict, so they keep their keys even if that shard stalls. */
+static uint64_t size_to_evict(const struct keyspace_usage *keyspace)
+{
+    const bool do_writes_wait = keyspace->live_bytes > keyspace->ceiling && keyspace->reshard == 0;
+    for (size_t i = 0; do_writes_wait && i < keyspace->shard_count; i++) {
+        const struct shard_size *size = &keyspace->shards[i]->size;
+        if (size->bytes > keyspace->ceiling && size->has_victims && !size->is_exhausted) {
+            return keyspace->ceiling;
+        }
+    }
+    return 0;
+}
+
+static bool may_evict(const struct shard_usage *shard, uint64_t size_min, uint64_t now_ms)
 {
     const struct shard_lead *lead = &shard->lead;
     const struct replica *replica = lead->replica;
-    return shard->size.has_victims && replica->raft.role == RAFT_LEADER &&
+    return shard->size.has_victims && shard->size.bytes >= size_min &&
+           replica->raft.role == RAFT_LEADER &&
            machine_eviction_policy(&replica->machine) == shard->keyspace->policy &&
            replica->raft.transfer_target == NODE_NONE && !replica->is_log_held &&
            replica->machine.meter.long_entry == NULL && replica_is_usable(replica) &&
@@ -104,9 +119,10 @@ static struct draw draw_shard(struct node_context *ctx, const struct keyspace_us
 {
     struct draw draw = {0};
     uint64_t sum = 0;
+    const uint64_t size_min = size_to_evict(keyspace);
     for (size_t i = 0; i < keyspace->led_count; i++) {
         struct shard_usage *shard = keyspace->shards[i];
-        if (!may_evict(shard, ctx->now_ms)) {
+        if (!may_evict(shard, size_min, ctx->now_ms)) {
             continue;
         }
         const uint64_t rank = rank_of(&shard->lead, ctx->now_ms);
@@ -138,10 +154,11 @@ static bool is_under_pressure(const struct keyspace_usage *keyspace, uint64_t no
 uint64_t evictor_rank(const struct groups *groups, const struct keyspace_usage *keyspace)
 {
     const uint64_t now_ms = groups->ctx->now_ms;
+    const uint64_t size_min = size_to_evict(keyspace);
     uint64_t highest = 0;
     for (size_t i = 0; i < keyspace->led_count && is_under_pressure(keyspace, now_ms); i++) {
         const struct shard_usage *shard = keyspace->shards[i];
-        if (may_evict(shard, now_ms)) {
+        if (may_evict(shard, size_min, now_ms)) {
             const uint64_t leaving = shard->lead.step_count > 0 ? shard->lead.steps[0].rank : 0;
             highest = max_u64(highest, max_u64(leaving, rank_of(&shard->lead, now_ms)));
         }

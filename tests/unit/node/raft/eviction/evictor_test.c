@@ -67,6 +67,61 @@ TEST(one_shard_or_one_value_may_take_most_of_the_quota)
     world_close(&cache.world);
 }
 
+static void append_to_large(node_id id, struct answer *answer)
+{
+    static const uint8_t PART[60 * KIB] = {1};
+    const struct bytes args[] = {bytes_of_text("large"), bytes_of(PART, sizeof PART)};
+    const struct request request = {
+        .op = OP_APPEND, .keyspace = cache.id, .args = args, .arg_count = 2};
+    answer_ask(&cache.world, id, answer, request, 0);
+}
+
+/* NULL if no shard has that many bytes. */
+static const struct replica *replica_above(uint64_t bytes)
+{
+    const struct cluster_map *map = root_map(&cache.world);
+    for (size_t i = 0; i < map->shard_count; i++) {
+        const struct replica *replica = cache_replica(&cache, map->shards[i].group);
+        if (replica != NULL && machine_live_bytes(&replica->machine) > bytes) {
+            return replica;
+        }
+    }
+    return NULL;
+}
+
+static void cut_voters(const struct raft_configuration *members, bool is_cut)
+{
+    for (size_t i = 0; i < 3; i++) {
+        world_cut(&cache.world, members->voters[i], members->voters[(i + 1) % 3], is_cut);
+    }
+}
+
+TEST(other_keys_stay_while_the_shard_of_a_key_above_the_quota_stalls)
+{
+    open_cache(5, 8, EVICTION_ALLKEYS_LRU, 100 * KIB);
+    (void)cache_write(&cache, (struct load){30 * KIB, 500, .writer_count = 12});
+    struct answer answers[2] = {0};
+    append_to_large(1, &answers[0]);
+    answer_wait(&cache.world, &answers[0]);
+    cache.world.delay_max_ms = 5;
+    append_to_large(1, &answers[1]);
+    for (int i = 0; replica_above(120 * KIB) == NULL; i++) {
+        REQUIRE(i < 1000);
+        cache_step(&cache);
+    }
+    const struct raft_configuration members = replica_above(120 * KIB)->raft.configuration;
+    cut_voters(&members, true);
+    root_run_for(&cache.world, 3000);
+    REQUIRE(replica_above(120 * KIB) != NULL);
+    cut_voters(&members, false);
+    root_run_for(&cache.world, 5000);
+    EXPECT(cache_says(&cache, 1, "EXISTS large", "0"));
+    EXPECT(cache_count(&cache, "key", 0, cache.key_count) >= cache.key_count * 9 / 10);
+    answer_deinit(&answers[0]);
+    answer_deinit(&answers[1]);
+    world_close(&cache.world);
+}
+
 TEST(shards_that_nobody_uses_give_way_to_one_that_is_written)
 {
     open_cache(3, 6, EVICTION_ALLKEYS_LRU, 200 * KIB);
