@@ -149,6 +149,26 @@ TEST(a_replica_that_returns_twice_keeps_its_first_log_through_restarts)
     world_close(&world);
 }
 
+TEST(a_restarted_replica_serves_and_keeps_what_its_log_shows_to_be_committed)
+{
+    open_world();
+    for (int i = 0; i < 3; i++) {
+        struct answer answer = {0};
+        answer_set(&world, 1, &answer, "key", "small");
+        answer_wait(&world, &answer);
+        answer_deinit(&answer);
+        world_run_for(&world, 1100);
+    }
+    isolate(true);
+    const raft_index noted = the_replica()->noted_commit;
+    restart();
+    REQUIRE(the_replica()->raft.commit_index < noted);
+    EXPECT(read_log() == noted);
+    (void)replace_replica();
+    EXPECT(read_log() == noted);
+    world_close(&world);
+}
+
 TEST(a_snapshot_leaves_the_entries_before_it_to_the_archive)
 {
     open_world();
