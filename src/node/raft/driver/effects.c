@@ -41,9 +41,16 @@ static bool is_commit_due(const struct replica *replica)
 
 static void do_save(struct replica *replica, const struct raft_effect *effect)
 {
+    /* A leader can replace committed entries after most disks were rolled back. The commit index in
+     * the log must not pass to the new entries. */
+    const bool is_commit_void =
+        effect->first <= effect->last && effect->first <= replica->noted_commit;
+    if (is_commit_void) {
+        replica->noted_commit = effect->first - 1;
+    }
     if (effect->has_hard) {
         (void)replica_save_state(replica, effect->hard);
-    } else if (is_commit_due(replica)) {
+    } else if (is_commit_void || is_commit_due(replica)) {
         (void)replica_save_state(replica, replica->raft.saved_hard);
     }
     replica_log_entries(replica, effect->first, effect->last);

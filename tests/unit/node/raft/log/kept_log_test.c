@@ -169,6 +169,33 @@ TEST(a_restarted_replica_serves_and_keeps_what_its_log_shows_to_be_committed)
     world_close(&world);
 }
 
+TEST(entries_that_replace_committed_ones_do_not_count_as_committed)
+{
+    world_open(&world, 3);
+    const node_id id = world_settle(&world);
+    const node_id others[] = {id % 3 + 1, (id + 1) % 3 + 1};
+    struct replica *replica = groups_replica(world.places[id].node->groups, GROUP_FIRST);
+    world_cut(&world, id, others[0], true);
+    world_cut(&world, id, others[1], true);
+    struct answer answers[5] = {0};
+    for (size_t i = 0; i < 5; i++) {
+        answer_set(&world, id, &answers[i], "key", "lost");
+        world_run_for(&world, 5);
+    }
+    world_run_for(&world, 20000);
+    REQUIRE(replica->raft.stable_index >= replica->raft.commit_index + 5);
+    /* As after a restart, if the other disks had these entries too and were rolled back. */
+    replica->noted_commit = replica->raft.stable_index;
+    world_cut(&world, id, others[0], false);
+    world_cut(&world, id, others[1], false);
+    world_run_for(&world, 2000);
+    EXPECT(replica->noted_commit <= replica->raft.commit_index);
+    for (size_t i = 0; i < 5; i++) {
+        answer_deinit(&answers[i]);
+    }
+    world_close(&world);
+}
+
 TEST(a_snapshot_leaves_the_entries_before_it_to_the_archive)
 {
     open_world();
