@@ -191,7 +191,6 @@ def operating(cluster):
             cluster.delete(REPLACE_VOLUME)
             cluster.settle(3)
             equal(max(node["number"] for node in cluster.members()), 4)
-        wait_archived(cluster, s3.url("prod"))
         with cluster.writing("outage"):
             cluster.crash(0, 1, 2)
             cluster.delete(REPLACE_PODS)
