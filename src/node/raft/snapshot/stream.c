@@ -18,9 +18,6 @@
  * for few rows. */
 #define MEASURED_COUNT 4
 
-/* The `commit_ticket` until the record can be written. */
-#define COMMIT_UNLOGGED UINT64_MAX
-
 #define WINDOW_COUNT_MIN 4
 #define WINDOW_COUNT_MAX 512
 #define WINDOW_SIZE_MIN  ((uint64_t)512 * 1024)
@@ -262,19 +259,6 @@ static void start_sending(struct snapshot_stream *stream)
               (unsigned long long)stream->source.total);
 }
 
-/* The receiver never gets the entries that the snapshot replaces, so an archive may depend on the
- * sender for them. A replica serves only what it knows to be committed, and no leader tells one
- * that was removed while it was down. So the sender logs its commit index before the first chunk.
- */
-static void log_commit(struct snapshot_stream *stream)
-{
-    struct replica *replica = stream->replica;
-    if (stream->commit_ticket == COMMIT_UNLOGGED &&
-        replica->raft.stable_index >= stream->header.index) {
-        stream->commit_ticket = replica_save_state(replica, replica->raft.saved_hard);
-    }
-}
-
 void snapshot_stream_init(struct snapshot_stream *stream,
                           struct replica *replica,
                           node_id to,
@@ -298,8 +282,10 @@ void snapshot_stream_init(struct snapshot_stream *stream,
         .progress_at_ms = ctx->now_ms,
     };
     if (archive_holds_index(replica->groups, replica->group) < stream->header.index) {
-        stream->commit_ticket = COMMIT_UNLOGGED;
-        log_commit(stream);
+        /* The receiver never gets the entries that the snapshot replaces, so the archive may depend
+         * on this replica for them. It serves only what it knows to be committed, and no leader
+         * tells it again if it is removed while it is down. */
+        stream->commit_ticket = replica_save_state(replica, replica->raft.saved_hard);
     }
     snapshot_source_init(&stream->source, ctx, replica->group, is_overtaking);
     stream->source.total = estimate;
@@ -325,7 +311,6 @@ int snapshot_stream_tick(struct snapshot_stream *stream)
     if (stream->source.err != Q_OK) {
         return stream->source.err;
     }
-    log_commit(stream);
     while (chunk_due_ms(stream) == now_ms) {
         struct snapshot_data chunk = offer_of(stream);
         snapshot_source_next(&stream->source, &chunk);
