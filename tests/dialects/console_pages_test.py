@@ -75,8 +75,11 @@ def partitioned():
     told = health([node for node in range(1, 5) if is_free(8080 + node)])
     found = ask(8081, "/kvs?key=pet&causal_payload=")
     members = ask(8081, f"/kvs/get_partition_members?partition_id={found['partition_id']}")
-    return told | held_by([int(address[-1]) for address in members["partition_members"]]) | {
-        "shard": f"Partition {found['partition_id']}", "value": [found["value"]]}
+    told |= {"shard": f"Partition {found['partition_id']}", "value": [found["value"]]}
+    nodes = [int(address[-1]) for address in members["partition_members"]]
+    if len(nodes) == 1:  # The interface hides which node keeps a lone member's second copy.
+        return [told | held_by([*nodes, other]) for other in range(1, 6) if other not in nodes]
+    return told | held_by(nodes)
 
 
 def sharded():
@@ -97,6 +100,7 @@ def replicas():
 
 
 def compare(name, describe, command):
+    """`describe` returns the facts that the console must show, or a list of alternatives."""
     last = []
 
     def agree():
@@ -104,14 +108,16 @@ def compare(name, describe, command):
             told = describe()
         except TypeError:  # A request failed, which the systems' clients retry.
             return False
+        choices = told if isinstance(told, list) else [told]
         answer = browser().step("describeKey", {"key": KEYS.get(name, "pet"),
-                                                "readsValue": "value" in told})
+                                                "readsValue": "value" in choices[0]})
         # The page's policy blocks a new node until the step reloads the page.
         equal([error for error in answer["errors"] if "Content Security Policy" not in error], [])
         if "failure" in answer:
             print("# trying again:", answer["failure"].replace("\n", " "))
         last[:] = told, answer
-        return all(answer.get("result", {}).get(fact) == told[fact] for fact in told)
+        shown = answer.get("result", {})
+        return any(all(shown.get(fact) == facts[fact] for fact in facts) for facts in choices)
     try:
         wait_until(agree, 60, "the console agrees")
     except AssertionError as error:
