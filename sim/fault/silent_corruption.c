@@ -4,11 +4,11 @@
 #include "base/err.h"
 #include "db/machine/keys.h"
 #include "db/machine/versions.h"
-#include "db/reply.h"
 #include "node/groups/groups.h"
 #include "node/leaderless/inspect/replica_status.h"
 #include "node/leaderless/shards.h"
 #include "node/raft/replica.h"
+#include "sim/audit/local_probe.h"
 #include "sim/fault/budget.h"
 #include "sim/fault/kinds.h"
 #include "sim/world/draw.h"
@@ -368,22 +368,7 @@ void corruption_check_copies(struct host *host)
     }
 }
 
-/* A local read of the corrupt key, sent to the quarantined replica, and its result. */
-struct probe {
-    struct node_request request; /* Must be first. */
-    bool is_answered;
-    bool is_refused;
-};
-
-static void probe_done(struct node_request *request, struct bytes reply)
-{
-    struct probe *probe = (struct probe *)(void *)request;
-    struct reader r = reader_of(reply);
-    struct reply_item item;
-    probe->is_answered = true;
-    probe->is_refused = reply_read(&r, &item) && item.kind == REPLY_ERROR;
-}
-
+/* Sends a local read of the corrupt key to the quarantined replica. */
 static void probe(struct host *host)
 {
     const struct silent_corruption *silent = &host->world->silent;
@@ -395,12 +380,7 @@ static void probe(struct host *host)
                              node_group_of_key(host->node->ctx, KEYSPACE_NONE, key))) {
         return;
     }
-    struct probe asked = {
-        .request = {.request = {.op = OP_GET, .level = LEVEL_LOCAL, .args = &key, .arg_count = 1},
-                    .done = probe_done}};
-    router_submit(host->node->router, &asked.request);
-    router_cancel(host->node->router, &asked.request);
-    if (asked.is_answered && !asked.is_refused) {
+    if (local_probe_is_served(host, key)) {
         violation_report(&host->world->violation, "fence",
                          "node %u answers a local read though it is fenced", host->id);
     }

@@ -14,6 +14,7 @@
 #include "node/router/request/requests.h"
 #include "sim/audit/digest.h"
 #include "sim/audit/live_bytes.h"
+#include "sim/audit/local_probe.h"
 #include "sim/world/host/process.h"
 #include "sim/world/world.h"
 
@@ -338,6 +339,9 @@ static void check_group(struct host *host,
         check_device(host, group);
     }
     corruption_check_quarantine(host, replica);
+    if (turn->is_healthy) {
+        local_probe_check_installing(host, replica);
+    }
     world_note(world, mirror->commit_index, mirror->applied_index << 32 | mirror->last_index);
 }
 
