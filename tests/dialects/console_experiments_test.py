@@ -14,7 +14,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "e2e"))
 from helpers.console_driver import Browser  # noqa: E402
 from dev_cluster import Cluster  # noqa: E402
 from harness import (LONG, case, contains, equal, expect, free_base_port, http_get,  # noqa: E402
-                     main, wait_until)
+                     main, note, wait_until)
 
 # The sentences that a replay must have, in this order, if the page says that it shows its subject.
 # A screenshot shows the step of the group `key`.
@@ -132,7 +132,7 @@ def run_experiment(group, title):
         browser().picture(f"{title.split()[0].lower()}-{len(group.nodes)}")
     else:
         contains(conclusion, "The nodes did something else.")
-        print(f"# {title}: {conclusion}")
+        note(f"{title}: {conclusion}\n{story}")
     browser().press("Back to live")
     return is_shown
 
