@@ -19,6 +19,8 @@ export const EXPERIMENT_KEY = "raft-lab";
 const POLL_MS = 50;
 const RENEW_MS = 1000;
 const WAIT_S = 25;
+/** A browser keeps up to six connections to a node. Twice as many requests at once use them all. */
+const POOL_REQUESTS = 12;
 
 export type NodeEvent = TraceEvent & { node: number };
 
@@ -173,6 +175,14 @@ export class Runner {
     const outcome = this.command(node, "RPUSH", value).then(() => undefined, messageOf);
     this.writes.push(outcome);
     return outcome;
+  }
+
+  /**
+   * After a write with an unknown outcome, the next command on its connection waits for a commit. In
+   * a minority it would then never reach the log, so this gets that wait over with.
+   */
+  async settleConnections(node: number): Promise<void> {
+    await Promise.all(Array.from({ length: POOL_REQUESTS }, () => this.command(node, "EXISTS")));
   }
 
   async write(node: number, value: string): Promise<void> {
