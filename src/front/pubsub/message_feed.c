@@ -44,6 +44,8 @@ struct followed_shard {
     group_id group;
     enum shard_presence presence;
     bool has_position;
+    bool is_aligned;   /* See message_feed.h. */
+    bool fetch_aligns; /* The last fetch began when all shards had their starting positions. */
     bool needs_leader;
     bool has_asked_floor;
 };
@@ -54,6 +56,7 @@ struct message_feed {
     struct list shards; /* Owned. */
     struct hash_table by_group;
     size_t starting_count; /* Shards without a starting position. */
+    size_t unaligned_count;
     size_t bytes;
     uint64_t due_ms;
     uint64_t promised_ms; /* Time of the first confirmed subscription; UINT64_MAX = none. */
@@ -97,7 +100,9 @@ static struct followed_shard *need_shard(struct message_feed *feed, group_id gro
     shard->group = group;
     shard->heard_ms = front_now_ms(feed->front);
     shard->has_position = feed->next_group != 0;
+    shard->is_aligned = shard->has_position;
     feed->starting_count += !shard->has_position;
+    feed->unaligned_count += !shard->is_aligned;
     list_append(&feed->shards, &shard->link);
     hash_table_add(&feed->by_group, &shard->entry, group);
     return shard;
@@ -118,6 +123,12 @@ static void free_shard(struct followed_shard *shard)
     heap_free(shard);
 }
 
+static void note_aligned(struct followed_shard *shard)
+{
+    shard->feed->unaligned_count -= !shard->is_aligned;
+    shard->is_aligned = true;
+}
+
 /* Sets the shard's starting position to `reached`. The skipped messages are all at least `quiet_ms`
  * old. If one of them could be newer than the first subscription, the shard is read from `floor`
  * instead, to find out whether such a message exists. */
@@ -134,7 +145,9 @@ static void start_at(struct followed_shard *shard, hlc_time reached, uint64_t qu
         shard->wanted = reached > shard->wanted ? reached : shard->wanted;
     }
     shard->has_position = true;
-    feed->starting_count--;
+    if (--feed->starting_count == 0) {
+        note_aligned(shard); /* No other position is later. */
+    }
 }
 
 /* Marks a shard as removed. After a reshard, the shards that took its keys name the position up to
@@ -149,6 +162,7 @@ static void note_removed(struct followed_shard *shard, uint64_t now_ms)
              shard->presence == SHARD_EXPECTED || now_ms > shard->heard_ms + SILENCE_MS_MAX,
              REMOVED_TEXT);
     shard->presence = SHARD_REMOVED;
+    note_aligned(shard);
 }
 
 static void follow_map(struct message_feed *feed, const struct cluster_map *map, uint64_t now_ms)
@@ -218,6 +232,9 @@ static void take_records(struct followed_shard *shard, const struct message_page
         for (struct reader p = reader_of(record.predecessors); reader_left(&p) > 0;) {
             message_feed_want(feed, log_position_read(&p));
         }
+        if (feed->promised_ms == UINT64_MAX) {
+            record.messages = bytes_of(NULL, 0);
+        }
         message_record_write(&shard->records, &record);
         if (follows_unconfirmed(&record)) {
             last_early = record.stamp;
@@ -267,6 +284,9 @@ static void on_answer(struct node_request *request, struct bytes reply)
         return;
     } else {
         take_records(shard, &page);
+        if (read == &shard->fetch && shard->fetch_aligns) {
+            note_aligned(shard);
+        }
     }
     shard->needs_leader = false;
 }
@@ -317,8 +337,10 @@ static void advance_shard(struct followed_shard *shard,
         submit_read(shard, map, &shard->poll);
     }
     const bool is_late = shard->wanted > shard->reached && shard->reached == before;
-    if ((!shard->has_position || shard->needs_leader || is_late) &&
+    const bool aligns = !shard->is_aligned && shard->feed->starting_count == 0;
+    if ((!shard->has_position || shard->needs_leader || is_late || aligns) &&
         may_ask(shard->feed, &shard->fetch, now_ms)) {
+        shard->fetch_aligns = aligns;
         submit_read(shard, map, &shard->fetch);
     }
 }
@@ -481,7 +503,7 @@ uint64_t message_feed_deadline(const struct message_feed *feed)
 
 bool message_feed_is_starting(const struct message_feed *feed)
 {
-    return feed->starting_count > 0;
+    return feed->unaligned_count > 0;
 }
 
 void message_feed_promise(struct message_feed *feed)

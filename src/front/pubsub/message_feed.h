@@ -4,6 +4,11 @@
  * The feed polls the nearest replica of each shard. It asks the leader instead in three cases: for
  * the starting position, when that replica fails or has a gap, and when a position is known to be
  * committed but has not been read. Records wait here until the inbox (inbox.h) takes them.
+ *
+ * The starting positions are taken at different moments. One may follow a transaction while another
+ * precedes it, and its messages would then lack the record that orders them. So the feed *aligns*
+ * the shards: it reads each from its leader once more, and drops all messages that it has read
+ * before the first subscription is confirmed.
  */
 #ifndef Q_FRONT_PUBSUB_MESSAGE_FEED_H
 #define Q_FRONT_PUBSUB_MESSAGE_FEED_H
@@ -29,7 +34,7 @@ void message_feed_free(struct message_feed *feed);
 void message_feed_turn(struct message_feed *feed, uint64_t now_ms);
 uint64_t message_feed_deadline(const struct message_feed *feed);
 
-/* Returns whether the feed still waits for some shard's starting position. */
+/* Returns whether the feed still waits for some shard to be aligned. */
 bool message_feed_is_starting(const struct message_feed *feed);
 /* Call when a subscription is confirmed: from now on no committed message may be skipped. */
 void message_feed_promise(struct message_feed *feed);
