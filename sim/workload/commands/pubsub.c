@@ -136,6 +136,11 @@ static void publisher_act(struct actor *actor)
     publisher->first = world->pubsub.publications.count;
     publisher->count = 0;
     publisher->unconfirmed = host_of(actor)->front.unconfirmed_messages;
+    /* Messages must keep their order even if the commands around them do not. */
+    if (!actor->is_greeted && actor->number % 2 == 1) {
+        actor_send(actor, "CLIENT ORDER SHARD");
+    }
+    actor->is_greeted = true;
     if (world->phase != PHASE_FIRE) {
         if (has_reached_all(actor)) {
             read_log(actor, publisher->logs_closed);
