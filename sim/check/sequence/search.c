@@ -193,13 +193,15 @@ static void find_in_chain(struct search *search,
     const struct chain *chain = &search->chains.all[number];
     const uint32_t wanted_keys =
         node->guessed_chain == number + 1 ? UINT32_MAX : guessed_keys(search, node);
+    /* After a long outage all guesses are late, also the right ones. */
+    const bool heeds_age = search->frontier->dive % 5 != 1;
     bool skips_likely = false;
     for (uint32_t i = node->positions[number];
          i < chain->count && chain->links[i].record.sent_stamp < horizon; i++) {
         const struct chain_link *link = &chain->links[i];
         const bool continues = node->guessed_chain == number + 1 && i == node->positions[number];
-        const bool is_late =
-            link->deadline == DEADLINE_NONE && horizon - link->record.sent_stamp > LATE_STAMPS;
+        const bool is_late = heeds_age && link->deadline == DEADLINE_NONE &&
+                             horizon - link->record.sent_stamp > LATE_STAMPS;
         const bool is_sure = !skips_likely && (!is_guess(link) || continues);
         if (wanted == (is_sure   ? STAGE_SURE
                        : is_late ? STAGE_LATE_GUESS
