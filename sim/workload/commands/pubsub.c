@@ -137,7 +137,7 @@ static void publisher_act(struct actor *actor)
     publisher->count = 0;
     publisher->unconfirmed = host_of(actor)->front.unconfirmed_messages;
     /* Messages must keep their order even if the commands around them do not. */
-    if (!actor->is_greeted && actor->number % 2 == 1) {
+    if (!actor->is_greeted && world->options.seed % 2 == 0) {
         actor_send(actor, "CLIENT ORDER SHARD");
     }
     actor->is_greeted = true;
