@@ -145,8 +145,9 @@ static void start_at(struct followed_shard *shard, hlc_time reached, uint64_t qu
         shard->wanted = reached > shard->wanted ? reached : shard->wanted;
     }
     shard->has_position = true;
-    if (--feed->starting_count == 0) {
-        note_aligned(shard); /* No other position is later. */
+    feed->starting_count--;
+    if (feed->by_group.count == 1) {
+        note_aligned(shard);
     }
 }
 
@@ -337,7 +338,8 @@ static void advance_shard(struct followed_shard *shard,
         submit_read(shard, map, &shard->poll);
     }
     const bool is_late = shard->wanted > shard->reached && shard->reached == before;
-    const bool aligns = !shard->is_aligned && shard->feed->starting_count == 0;
+    const bool aligns = !shard->is_aligned && shard->feed->starting_count == 0 &&
+                        shard->feed->promised_ms == UINT64_MAX;
     if ((!shard->has_position || shard->needs_leader || is_late || aligns) &&
         may_ask(shard->feed, &shard->fetch, now_ms)) {
         shard->fetch_aligns = aligns;

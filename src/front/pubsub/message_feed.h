@@ -1,8 +1,8 @@
 /* Reads the pub/sub messages that scripts and transactions have written to the Raft logs
  * (db/pubsub/logged_messages.h), from all shards, for one node's subscribers.
  *
- * The feed polls the nearest replica of each shard. It asks the leader instead in three cases: for
- * the starting position, when that replica fails or has a gap, and when a position is known to be
+ * The feed polls the nearest replica of each shard. It asks the leader instead in three cases: at
+ * the start (see below), when that replica fails or has a gap, and when a position is known to be
  * committed but has not been read. Records wait here until the inbox (inbox.h) takes them.
  *
  * The starting positions are taken at different moments. One may follow a transaction while another
