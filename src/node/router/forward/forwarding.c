@@ -645,14 +645,13 @@ static void answer_without_request(struct router *router,
 }
 
 /* Many nodes can forward more bytes than a leader holds. While its shard commits other writes, a
- * forward then goes back to wait at its origin, and a quarter stays for this node's clients. */
+ * forward then goes back to wait at its origin, and half stays for this node's clients. */
 static bool must_wait_at_origin(const struct router *router,
                                 const struct remote_request *remote,
                                 size_t size)
 {
-    const size_t bytes_max = min_u64(requests_bytes_max(router), UNCOMMITTED_BYTES_MAX);
-    if (router->request_bytes + size <= bytes_max / 4 * 3 ||
-        !op_adds_data(remote->base.request.op)) {
+    const size_t bytes_max = min_u64(requests_bytes_max(router) / 2, UNCOMMITTED_BYTES_MAX / 4 * 3);
+    if (router->request_bytes + size <= bytes_max || !op_adds_data(remote->base.request.op)) {
         return false;
     }
     const struct replica *replica = groups_replica(router->groups, remote->base.group);
