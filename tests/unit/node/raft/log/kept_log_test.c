@@ -185,11 +185,22 @@ TEST(entries_that_replace_committed_ones_do_not_count_as_committed)
     world_run_for(&world, 20000);
     REQUIRE(replica->raft.stable_index >= replica->raft.commit_index + 5);
     /* As after a restart, if the other disks had these entries too and were rolled back. */
+    const raft_index shared = replica->raft.commit_index;
+    const raft_term term = raft_log_last_term(&replica->raft.log);
     replica->noted_commit = replica->raft.stable_index;
+    (void)replica_save_state(replica, replica->raft.saved_hard);
     world_cut(&world, id, others[0], false);
     world_cut(&world, id, others[1], false);
-    world_run_for(&world, 2000);
-    EXPECT(replica->noted_commit <= replica->raft.commit_index);
+    for (int i = 0; raft_log_last_term(&replica->raft.log) == term ||
+                    replica->raft.stable_index < replica->raft.log.last_index;
+         i++) {
+        REQUIRE(i < 5000);
+        world_step(&world);
+    }
+    world_crash(&world, id, 0);
+    world_start(&world, id);
+    replica = groups_replica(world.places[id].node->groups, GROUP_FIRST);
+    EXPECT(replica->raft.log.last_index > shared && replica->noted_commit == shared);
     for (size_t i = 0; i < 5; i++) {
         answer_deinit(&answers[i]);
     }
