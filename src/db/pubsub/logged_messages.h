@@ -40,11 +40,13 @@ bool message_record_read(struct reader *r, struct message_record *out_record);
 struct message_page {
     hlc_time complete_after; /* Records up to this stamp may be forgotten. */
     hlc_time reached;        /* The page covers the entries up to this stamp. */
-    uint64_t quiet_ms;       /* Time since the replica last applied a message. */
+    uint64_t quiet_ms;       /* Time since the last record with a message or a predecessor. */
     struct bytes records;    /* Borrowed. */
 };
 
 #define MESSAGE_PAGE_HEAD_SIZE 24
+/* A page ends with the record that passes this size. */
+#define MESSAGE_PAGE_SIZE_FULL ((size_t)4 * 1024 * 1024)
 void message_page_write(struct buf *out, const struct message_page *page);
 /* Returns false if `in` is malformed. */
 bool message_page_read(struct bytes in, struct message_page *out_page);

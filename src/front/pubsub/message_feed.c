@@ -285,7 +285,8 @@ static void on_answer(struct node_request *request, struct bytes reply)
         return;
     } else {
         take_records(shard, &page);
-        if (read == &shard->fetch && shard->fetch_aligns) {
+        if (read == &shard->fetch && shard->fetch_aligns &&
+            page.records.size < MESSAGE_PAGE_SIZE_FULL) {
             note_aligned(shard);
         }
     }

@@ -136,7 +136,7 @@ struct recent_messages {
     struct list records;     /* Owned; the oldest first. */
     hlc_time complete_after; /* The records are complete for all entries after this stamp. */
     hlc_time reached;        /* The stamp of the last applied entry. */
-    uint64_t published_ms;   /* Latest time at which a message may have been applied; 0 = never. */
+    uint64_t published_ms;   /* When a message or predecessor may last have come; 0 = never. */
 };
 
 /* ---- raft/apply/reply_cache.h ---- */

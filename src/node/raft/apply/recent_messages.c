@@ -8,9 +8,6 @@
 #include "node/context/context.h"
 #include "node/raft/private.h"
 
-/* A page ends with the record that passes this size. */
-#define PAGE_SIZE_FULL ((size_t)4 * 1024 * 1024)
-
 struct kept_record {
     struct list link;     /* In its owner's records. */
     struct list age_link; /* In message_memory.records. */
@@ -112,7 +109,7 @@ Q_NOINLINE static void note_record(struct replica *replica,
     if (!message_record_read(&r, &record)) {
         return;
     }
-    if (record.messages.size > 0) {
+    if (record.messages.size + record.predecessors.size > 0) {
         replica->messages.published_ms = clock_ms(replica);
     }
     keep_record(replica, entry->hlc, buf_bytes(&encoded));
@@ -160,7 +157,7 @@ void recent_messages_print(struct replica *replica, hlc_time from, struct buf *r
     struct list *first = from > messages->complete_after ? seek_record(messages, from) : end;
     struct list *stop = first;
     size_t size = 0;
-    for (; stop != end && size < PAGE_SIZE_FULL; stop = stop->next) {
+    for (; stop != end && size < MESSAGE_PAGE_SIZE_FULL; stop = stop->next) {
         size += record_at(stop)->size;
     }
     const struct message_page head = {
