@@ -278,6 +278,20 @@ static void quarantine_if_wrong(const struct recover_job *rescue,
     }
 }
 
+/* Makes a replica that follows a source vote only for logs with the source's new term. The plan may
+ * have passed it over only because its log was cut, and its own voters could still elect it. */
+static void promise_to_source(const struct recover_plan *plan,
+                              const struct recover_group *group,
+                              const struct groups *groups)
+{
+    struct replica *replica = groups_replica(groups, group->group);
+    if (replica != NULL && is_forced(plan, group)) {
+        replica->raft.promised_term = group->term;
+        replica->raft.promised_index = 0;
+        (void)replica_save_state(replica, replica->raft.hard);
+    }
+}
+
 static void change_log(const struct recover_job *rescue, struct node *node)
 {
     for (size_t i = 0; i < rescue->plan->group_count; i++) {
@@ -291,6 +305,7 @@ static void change_log(const struct recover_job *rescue, struct node *node)
             Q_CHECK(replica != NULL);
             make_sole_voter(replica, group->term, rescue->plan->map);
         } else {
+            promise_to_source(rescue->plan, group, node->groups);
             quarantine_if_wrong(rescue, group, node->groups);
         }
     }

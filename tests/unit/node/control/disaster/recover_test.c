@@ -209,6 +209,36 @@ TEST(a_survivor_that_is_behind_is_not_chosen_and_follows_the_one_that_is)
     world_close(&world);
 }
 
+TEST(survivors_that_are_a_quorum_without_the_source_elect_no_second_leader)
+{
+    open_nodes(3, 1, 3);
+    set(1, "key", "old");
+    world_run_for(&world, 500);
+    crash_all();
+    const node_id left[] = {1, 2, 3};
+    rescue_case_open(&rescue, &world, left, 3);
+    /* The plan that follows if all three logs are cut. */
+    struct recover_group *group = &rescue.plan.groups[1];
+    REQUIRE(group->group == GROUP_FIRST && group->source == 1);
+    group->fate = RECOVER_FORCED;
+    for (node_id id = 1; id <= 3; id++) {
+        rescue_case_apply(&rescue, &world, id);
+        world_cut(&world, 1, id, id != 1);
+    }
+    for (node_id id = 1; id <= 3; id++) {
+        world_start(&world, id);
+    }
+    world_run_for(&world, 10000);
+    for (node_id id = 2; id <= 3; id++) {
+        EXPECT(node_raft(node_at(id)->groups, GROUP_FIRST)->role != RAFT_LEADER);
+    }
+    memset(world.cut, 0, sizeof world.cut);
+    set(3, "key", "new");
+    expect_equal_states(left, 3);
+    rescue_case_close(&rescue);
+    world_close(&world);
+}
+
 /* It is ahead of the other one, so it cannot follow with what it has. */
 TEST(a_replica_whose_state_is_wrong_is_no_source_and_begins_anew)
 {
