@@ -99,7 +99,6 @@ async function shorterLog(run: Runner): Promise<Observation> {
 
 /** Cuts off the leader with `company`, and writes through it. Returns when the write has failed. */
 async function writeInMinority(run: Runner, company: number[]): Promise<NodeEvent> {
-  await run.settleConnections(run.leader);
   await run.cutOff([run.leader, ...company]);
   const outcome = run.tryWrite(run.leader, "alone");
   const appended = await run.event(

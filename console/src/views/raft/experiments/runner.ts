@@ -181,7 +181,7 @@ export class Runner {
    * After a write with an unknown outcome, the next command on its connection waits for a commit. In
    * a minority it would then never reach the log, so this gets that wait over with.
    */
-  async settleConnections(node: number): Promise<void> {
+  private async settleConnections(node: number): Promise<void> {
     await Promise.all(Array.from({ length: POOL_REQUESTS }, () => this.command(node, "EXISTS")));
   }
 
@@ -213,7 +213,8 @@ export class Runner {
     this.lease = (await lab.post("/lease/take")).lease ?? undefined;
     await lab.post(`/record/${shard.id}`);
     if (holdsTimers) {
-      await this.settle();
+      const leader = await this.settle();
+      if (writes) await this.settleConnections(leader);
       await this.act("/timers/hold", this.nodes);
     }
     this.leader = await this.settle();
