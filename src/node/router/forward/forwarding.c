@@ -644,18 +644,33 @@ static void answer_without_request(struct router *router,
     }
 }
 
+static bool has_proposed_forward(const struct replica *replica)
+{
+    struct list *end = &replica->requests->proposed;
+    for (struct list *at = end->next; at != end; at = at->next) {
+        if (request_is_remote(request_at(at))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Many nodes can forward more bytes than a leader holds. While its shard commits other writes, a
- * forward then goes back to wait at its origin, and half stays for this node's clients. */
+ * forward then goes back to wait at its origin. Several forwards leave half to this node's clients.
+ * A single one leaves a quarter, or those clients could keep it out. */
 static bool must_wait_at_origin(const struct router *router,
                                 const struct remote_request *remote,
                                 size_t size)
 {
-    const size_t bytes_max = min_u64(requests_bytes_max(router) / 2, UNCOMMITTED_BYTES_MAX / 4 * 3);
-    if (router->request_bytes + size <= bytes_max || !op_adds_data(remote->base.request.op)) {
+    const size_t total = router->request_bytes + size;
+    const size_t limit = requests_bytes_max(router);
+    const size_t total_max = min_u64(limit, UNCOMMITTED_BYTES_MAX) / 4 * 3;
+    if (total <= min_u64(limit / 2, total_max) || !op_adds_data(remote->base.request.op)) {
         return false;
     }
     const struct replica *replica = groups_replica(router->groups, remote->base.group);
-    return replica != NULL && !list_is_empty(&replica->requests->proposed);
+    return replica != NULL && (total > total_max ? !list_is_empty(&replica->requests->proposed)
+                                                 : has_proposed_forward(replica));
 }
 
 /* Returns false, after replying, if this node cannot take the ordered forward now. */
